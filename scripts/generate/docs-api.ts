@@ -5,6 +5,7 @@ import { commandsPage } from './docs-api/commands-page.ts';
 import { configurationPage } from './docs-api/configuration-page.ts';
 import { publicFiles, readInterface } from './docs-api/interface.ts';
 import { jsonPage } from './docs-api/json-page.ts';
+import { problemsPage } from './docs-api/problems-page.ts';
 import { renderPage } from './docs-api/render.ts';
 import { typescriptPage } from './docs-api/typescript-page.ts';
 
@@ -12,6 +13,7 @@ const root = join(import.meta.dirname, '../..');
 const pages: Readonly<Record<string, (committed: string) => string>> = {
   'docs/reference/api.md': () => renderPage(readInterface(root, publicFiles)),
   'docs/reference/json.md': jsonPage,
+  'docs/reference/problems.md': problemsPage,
   'docs/reference/commands.md': commandsPage,
   'docs/reference/configuration.md': () => configurationPage(root),
   'docs/reference/typescript.md': () => typescriptPage(root),

@@ -36,6 +36,7 @@ const rows = [
   { name: 'apply', group: 'Register', bundle: 'member' },
   { name: 'check', group: 'Register', bundle: 'member' },
   { name: 'resolve', group: 'Call', bundle: 'main' },
+  { name: 'problems', group: 'Call', bundle: 'main' },
   { name: 'explain', group: 'Call', bundle: 'main' },
   { name: 'trace', group: 'Call', bundle: 'main' },
   { name: 'map', group: 'Call', bundle: 'main' },

@@ -19,6 +19,7 @@ import { addFallbackCommand } from './registry/fallback-command.ts';
 import { addRemoteCommand } from './cluster/remote-command.ts';
 import { addGatewayCommand } from './serve/gateway-command.ts';
 import { addHealthCommand } from './cluster/health-command.ts';
+import { addProblemsCommand } from './cluster/problems-command.ts';
 import { addHistoryCommand } from './registry/history-command.ts';
 import { addUndoCommand } from './registry/undo-command.ts';
 import { addCertsCommand, addInitCommand } from './serve/init-command.ts';
@@ -58,6 +59,7 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   apply: addApplyCommand,
   check: addCheckCommand,
   resolve: addResolveCommand,
+  problems: addProblemsCommand,
   explain: addExplainCommand,
   trace: addTraceCommand,
   map: addMapCommand,

@@ -57,18 +57,6 @@ export function checkTtl(ttlMs: number, msMin: number, msMax: number): void {
   throw ClientError.invalidField('ttl', `is ${given}, must be ${min} to ${max}`);
 }
 
-/** Formats a size as `12.3 GiB`. */
-export function formatBytes(bytes: number): string {
-  let value = bytes;
-  let unit = 'B';
-  for (const larger of ['KiB', 'MiB', 'GiB', 'TiB']) {
-    if (value < 1_024) break;
-    value /= 1_024;
-    unit = larger;
-  }
-  return `${unit === 'B' || value >= 100 ? Math.floor(value) : value.toFixed(1)} ${unit}`;
-}
-
 /** Parses an integer in [min, 2^53). */
 export function parseInteger(text: string, min = 0): number {
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;

@@ -360,6 +360,7 @@ export const checkArguments = {
   setRemote: objectOf({ reason: text, signal }),
   listPolicies: objectOf({ ...reading, service: text, history: flag }),
   map: objectOf({ namespace: text, service: text, windowMs: whole, signal }),
+  problems: objectOf({ namespace: text, service: text, signal }),
   inventory: objectOf({ consistency, signal }),
   search: objectOf({ text, host: text, consistency, signal }),
   listWatchers: objectOf({ namespace: text, behindRevision: whole, signal }),

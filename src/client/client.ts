@@ -1,3 +1,4 @@
+import { listProblems } from './admin/problems.ts';
 import type { Clock } from '../base/clock.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
@@ -313,6 +314,11 @@ export class RollcallClient {
   /** Returns the calls, errors and latency of each version, and of a service's instances, as callers report them. */
   async callStats(options: types.MapOptions = {}): Promise<types.CallStatsRead> {
     return readCallStats(this.#send, this.#defaults.scoped(options));
+  }
+
+  /** Returns what is wrong with services and members. */
+  async problems(options: types.ProblemsOptions = {}): Promise<types.ProblemsListed> {
+    return listProblems(this.#send, this.#defaults.scoped(options));
   }
 
   /** Counts the instances of each host, in all namespaces. */

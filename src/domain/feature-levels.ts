@@ -104,6 +104,8 @@ export const featureLevels = {
   'map-edges': 10,
   /** Members exchange the calls and latency buckets of each version and instance. */
   'recent-calls': 10,
+  /** The leader collects each member's facts, and sends them the list of problems. */
+  problems: 10,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

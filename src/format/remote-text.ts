@@ -6,7 +6,10 @@ import type { FallbackReport, RemoteReport } from '../client/traffic/remote-type
 const renewWithinMs = 14 * 86_400_000;
 
 /** The current problem of a remote, and any upcoming expiries. */
-export function remoteProblems({ caExpiresMs, problem, tokenExpiresMs }: RemoteReport, nowMs: number): string[] {
+export function remoteProblems(
+  { caExpiresMs, problem, tokenExpiresMs }: Omit<RemoteReport, 'services'>,
+  nowMs: number,
+): string[] {
   const ends = Object.entries({ token: tokenExpiresMs, authority: caExpiresMs })
     .filter(([, ms]) => ms > 0 && ms - nowMs < renewWithinMs)
     .map(

@@ -48,6 +48,7 @@ export const methods = {
   unlock: '/rollcall.v1.Locks/Unlock',
   listLocks: '/rollcall.v1.Locks/List',
   status: '/rollcall.v1.Cluster/Status',
+  listProblems: '/rollcall.v1.Cluster/ListProblems',
   listMembers: '/rollcall.v1.Cluster/ListMembers',
   addMember: '/rollcall.v1.Cluster/AddMember',
   promoteMember: '/rollcall.v1.Cluster/PromoteMember',

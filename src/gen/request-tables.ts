@@ -808,6 +808,13 @@ export function requestTables(max: CountsMax) {
       with_activity: { number: 1, type: 'bool' },
     },
   } as const;
+  const ListProblemsRequest = {
+    name: 'ListProblemsRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+    },
+  } as const;
   const ListMembersRequest = {
     name: 'ListMembersRequest',
     fields: {
@@ -1012,6 +1019,7 @@ export function requestTables(max: CountsMax) {
     UnlockRequest,
     ListLocksRequest,
     StatusRequest,
+    ListProblemsRequest,
     ListMembersRequest,
     AddMemberRequest,
     PromoteMemberRequest,

@@ -673,6 +673,26 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   writer.bool(71, message.unenforced);
 }
 
+export interface ListProblemsResponse {
+  readonly problems: readonly Problem[];
+  readonly gaps: readonly string[];
+  readonly computedMs: number;
+  readonly services: readonly AffectedService[];
+  readonly lostHosts: readonly LostHost[];
+  readonly members: readonly MemberVitals[];
+  readonly trend: readonly TrendPoint[];
+}
+
+export function writeListProblemsResponse(writer: WireWriter, message: ListProblemsResponse): void {
+  for (const item of message.problems) { writeProblem(writer.beginMessage(1), item); writer.endMessage(); }
+  for (const item of message.gaps) writer.stringPresent(2, item);
+  writer.uint(3, Math.ceil(message.computedMs));
+  for (const item of message.services) { writeAffectedService(writer.beginMessage(4), item); writer.endMessage(); }
+  for (const item of message.lostHosts) { writeLostHost(writer.beginMessage(5), item); writer.endMessage(); }
+  for (const item of message.members) { writeMemberVitals(writer.beginMessage(6), item); writer.endMessage(); }
+  for (const item of message.trend) { writeTrendPoint(writer.beginMessage(7), item); writer.endMessage(); }
+}
+
 export interface ListMembersResponse {
   readonly membership: Membership | undefined;
 }
@@ -1386,6 +1406,104 @@ export function writeMemberActivity(writer: WireWriter, message: MemberActivity)
   writer.uint(4, Math.ceil(message.flappingPeriodMs));
 }
 
+export interface Problem {
+  readonly id: string;
+  readonly kind: string;
+  readonly severity: ProblemSeverity;
+  readonly subject: ProblemSubject | undefined;
+  readonly title: string;
+  readonly evidence: string;
+  readonly next: string;
+  readonly sinceMs: number;
+  readonly endedMs: number;
+  readonly recurrences: number;
+  readonly services: readonly string[];
+  readonly instances: number;
+}
+
+export function writeProblem(writer: WireWriter, message: Problem): void {
+  writer.string(1, message.id);
+  writer.string(2, message.kind);
+  writer.uint(3, numberOfProblemSeverity(message.severity));
+  if (message.subject !== undefined) { writeProblemSubject(writer.beginMessage(4), message.subject); writer.endMessage(); }
+  writer.string(5, message.title);
+  writer.string(6, message.evidence);
+  writer.string(7, message.next);
+  writer.uint(8, Math.ceil(message.sinceMs));
+  writer.uint(9, Math.ceil(message.endedMs));
+  writer.uint(10, message.recurrences);
+  for (const item of message.services) writer.stringPresent(11, item);
+  writer.uint(12, message.instances);
+}
+
+export interface AffectedService {
+  readonly namespace: string;
+  readonly service: string;
+  readonly severity: ProblemSeverity;
+  readonly kinds: readonly string[];
+}
+
+export function writeAffectedService(writer: WireWriter, message: AffectedService): void {
+  writer.string(1, message.namespace);
+  writer.string(2, message.service);
+  writer.uint(3, numberOfProblemSeverity(message.severity));
+  for (const item of message.kinds) writer.stringPresent(4, item);
+}
+
+export interface LostHost {
+  readonly host: string;
+  readonly zone: string;
+  readonly instances: number;
+  readonly sinceMs: number;
+}
+
+export function writeLostHost(writer: WireWriter, message: LostHost): void {
+  writer.string(1, message.host);
+  writer.string(2, message.zone);
+  writer.uint(3, message.instances);
+  writer.uint(4, Math.ceil(message.sinceMs));
+}
+
+export interface MemberVitals {
+  readonly memberId: string;
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly lagEntries: number;
+  readonly diskFreeBytes: number;
+  readonly memoryUsedBytes: number;
+  readonly memoryBudgetBytes: number;
+  readonly lastBackupMs: number;
+  readonly backupEveryMs: number;
+}
+
+export function writeMemberVitals(writer: WireWriter, message: MemberVitals): void {
+  writer.string(1, message.memberId);
+  writer.string(2, message.version);
+  writer.uint(3, Math.ceil(message.uptimeMs));
+  writer.uint(4, message.lagEntries);
+  writer.uint(5, message.diskFreeBytes);
+  writer.uint(6, message.memoryUsedBytes);
+  writer.uint(7, message.memoryBudgetBytes);
+  writer.uint(8, Math.ceil(message.lastBackupMs));
+  writer.uint(9, Math.ceil(message.backupEveryMs));
+}
+
+export interface TrendPoint {
+  readonly timeMs: number;
+  readonly callsPerMinute: number;
+  readonly errorsPerMinute: number;
+  readonly instances: number;
+  readonly problems: number;
+}
+
+export function writeTrendPoint(writer: WireWriter, message: TrendPoint): void {
+  writer.uint(1, Math.ceil(message.timeMs));
+  writer.uint(2, message.callsPerMinute);
+  writer.uint(3, message.errorsPerMinute);
+  writer.uint(4, message.instances);
+  writer.uint(5, message.problems);
+}
+
 export interface Membership {
   readonly clusterId: string;
   readonly index: number;
@@ -1432,6 +1550,7 @@ export interface Token {
   readonly createdMs: number;
   readonly createdBy: string;
   readonly id: string;
+  readonly lastUsedMs: number;
 }
 
 export function writeToken(writer: WireWriter, message: Token): void {
@@ -1440,6 +1559,7 @@ export function writeToken(writer: WireWriter, message: Token): void {
   writer.uint(3, Math.ceil(message.createdMs));
   writer.string(4, message.createdBy);
   writer.string(5, message.id);
+  writer.uint(6, Math.ceil(message.lastUsedMs));
 }
 
 export type Consistency = 'linearizable' | 'stale' | number;
@@ -1793,6 +1913,40 @@ export function writeFlappingService(writer: WireWriter, message: FlappingServic
   writer.string(3, message.id);
   writer.uint(4, message.instances);
   writer.uint(5, message.changes);
+}
+
+export type ProblemSeverity = 'unspecified' | 'critical' | 'warning' | 'notice' | number;
+
+export function numberOfProblemSeverity(value: ProblemSeverity): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'critical': return 1;
+    case 'warning': return 2;
+    case 'notice': return 3;
+    default: return value;
+  }
+}
+
+export interface ProblemSubject {
+  readonly member: string;
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: string;
+  readonly instance: string;
+  readonly host: string;
+  readonly zone: string;
+  readonly name: string;
+}
+
+export function writeProblemSubject(writer: WireWriter, message: ProblemSubject): void {
+  writer.string(1, message.member);
+  writer.string(2, message.namespace);
+  writer.string(3, message.service);
+  writer.string(4, message.version);
+  writer.string(5, message.instance);
+  writer.string(6, message.host);
+  writer.string(7, message.zone);
+  writer.string(8, message.name);
 }
 
 export interface Member {

@@ -4059,6 +4059,9 @@ export namespace rollcall {
             /** Token id. */
             id: string;
 
+            /** Token lastUsedMs. */
+            lastUsedMs: number;
+
             /**
              * Creates a new Token instance using the specified properties.
              * @param [properties] Properties to set
@@ -4105,6 +4108,9 @@ export namespace rollcall {
 
                 /** Token id */
                 id?: (string|null);
+
+                /** Token lastUsedMs */
+                lastUsedMs?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -6652,6 +6658,800 @@ export namespace rollcall {
 
             /** Shape of a BackupResponse. */
             type $Shape = rollcall.v1.BackupResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ListProblemsRequest.
+         * @deprecated Use rollcall.v1.ListProblemsRequest.$Properties instead.
+         */
+        interface IListProblemsRequest extends rollcall.v1.ListProblemsRequest.$Properties {
+        }
+
+        /** Represents a ListProblemsRequest. */
+        class ListProblemsRequest {
+
+            /**
+             * Constructs a new ListProblemsRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListProblemsRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListProblemsRequest namespace. */
+            namespace: string;
+
+            /** ListProblemsRequest service. */
+            service: string;
+
+            /**
+             * Creates a new ListProblemsRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListProblemsRequest instance
+             */
+            static create(properties: rollcall.v1.ListProblemsRequest.$Shape): rollcall.v1.ListProblemsRequest & rollcall.v1.ListProblemsRequest.$Shape;
+            static create(properties?: rollcall.v1.ListProblemsRequest.$Properties): rollcall.v1.ListProblemsRequest;
+
+            /**
+             * Encodes the specified ListProblemsRequest message. Does not implicitly {@link rollcall.v1.ListProblemsRequest.verify|verify} messages.
+             * @param message ListProblemsRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListProblemsRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListProblemsRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListProblemsRequest & rollcall.v1.ListProblemsRequest.$Shape} ListProblemsRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListProblemsRequest & rollcall.v1.ListProblemsRequest.$Shape;
+        }
+
+        namespace ListProblemsRequest {
+
+            /** Properties of a ListProblemsRequest. */
+            interface $Properties {
+
+                /** ListProblemsRequest namespace */
+                namespace?: (string|null);
+
+                /** ListProblemsRequest service */
+                service?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListProblemsRequest. */
+            type $Shape = rollcall.v1.ListProblemsRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ListProblemsResponse.
+         * @deprecated Use rollcall.v1.ListProblemsResponse.$Properties instead.
+         */
+        interface IListProblemsResponse extends rollcall.v1.ListProblemsResponse.$Properties {
+        }
+
+        /** Represents a ListProblemsResponse. */
+        class ListProblemsResponse {
+
+            /**
+             * Constructs a new ListProblemsResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListProblemsResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListProblemsResponse problems. */
+            problems: rollcall.v1.Problem.$Properties[];
+
+            /** ListProblemsResponse gaps. */
+            gaps: string[];
+
+            /** ListProblemsResponse computedMs. */
+            computedMs: number;
+
+            /** ListProblemsResponse services. */
+            services: rollcall.v1.AffectedService.$Properties[];
+
+            /** ListProblemsResponse lostHosts. */
+            lostHosts: rollcall.v1.LostHost.$Properties[];
+
+            /** ListProblemsResponse members. */
+            members: rollcall.v1.MemberVitals.$Properties[];
+
+            /** ListProblemsResponse trend. */
+            trend: rollcall.v1.TrendPoint.$Properties[];
+
+            /**
+             * Creates a new ListProblemsResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListProblemsResponse instance
+             */
+            static create(properties: rollcall.v1.ListProblemsResponse.$Shape): rollcall.v1.ListProblemsResponse & rollcall.v1.ListProblemsResponse.$Shape;
+            static create(properties?: rollcall.v1.ListProblemsResponse.$Properties): rollcall.v1.ListProblemsResponse;
+
+            /**
+             * Encodes the specified ListProblemsResponse message. Does not implicitly {@link rollcall.v1.ListProblemsResponse.verify|verify} messages.
+             * @param message ListProblemsResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListProblemsResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListProblemsResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListProblemsResponse & rollcall.v1.ListProblemsResponse.$Shape} ListProblemsResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListProblemsResponse & rollcall.v1.ListProblemsResponse.$Shape;
+        }
+
+        namespace ListProblemsResponse {
+
+            /** Properties of a ListProblemsResponse. */
+            interface $Properties {
+
+                /** ListProblemsResponse problems */
+                problems?: (rollcall.v1.Problem.$Properties[]|null);
+
+                /** ListProblemsResponse gaps */
+                gaps?: (string[]|null);
+
+                /** ListProblemsResponse computedMs */
+                computedMs?: (number|null);
+
+                /** ListProblemsResponse services */
+                services?: (rollcall.v1.AffectedService.$Properties[]|null);
+
+                /** ListProblemsResponse lostHosts */
+                lostHosts?: (rollcall.v1.LostHost.$Properties[]|null);
+
+                /** ListProblemsResponse members */
+                members?: (rollcall.v1.MemberVitals.$Properties[]|null);
+
+                /** ListProblemsResponse trend */
+                trend?: (rollcall.v1.TrendPoint.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListProblemsResponse. */
+            type $Shape = rollcall.v1.ListProblemsResponse.$Properties;
+        }
+
+        /** ProblemSeverity enum. */
+        enum ProblemSeverity {
+
+            /** PROBLEM_SEVERITY_UNSPECIFIED value */
+            PROBLEM_SEVERITY_UNSPECIFIED = 0,
+
+            /** PROBLEM_SEVERITY_CRITICAL value */
+            PROBLEM_SEVERITY_CRITICAL = 1,
+
+            /** PROBLEM_SEVERITY_WARNING value */
+            PROBLEM_SEVERITY_WARNING = 2,
+
+            /** PROBLEM_SEVERITY_NOTICE value */
+            PROBLEM_SEVERITY_NOTICE = 3
+        }
+
+        /**
+         * Properties of a Problem.
+         * @deprecated Use rollcall.v1.Problem.$Properties instead.
+         */
+        interface IProblem extends rollcall.v1.Problem.$Properties {
+        }
+
+        /** Represents a Problem. */
+        class Problem {
+
+            /**
+             * Constructs a new Problem.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Problem.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Problem id. */
+            id: string;
+
+            /** Problem kind. */
+            kind: string;
+
+            /** Problem severity. */
+            severity: rollcall.v1.ProblemSeverity;
+
+            /** Problem subject. */
+            subject?: (rollcall.v1.ProblemSubject.$Properties|null);
+
+            /** Problem title. */
+            title: string;
+
+            /** Problem evidence. */
+            evidence: string;
+
+            /** Problem next. */
+            next: string;
+
+            /** Problem sinceMs. */
+            sinceMs: number;
+
+            /** Problem endedMs. */
+            endedMs: number;
+
+            /** Problem recurrences. */
+            recurrences: number;
+
+            /** Problem services. */
+            services: string[];
+
+            /** Problem instances. */
+            instances: number;
+
+            /**
+             * Creates a new Problem instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Problem instance
+             */
+            static create(properties: rollcall.v1.Problem.$Shape): rollcall.v1.Problem & rollcall.v1.Problem.$Shape;
+            static create(properties?: rollcall.v1.Problem.$Properties): rollcall.v1.Problem;
+
+            /**
+             * Encodes the specified Problem message. Does not implicitly {@link rollcall.v1.Problem.verify|verify} messages.
+             * @param message Problem message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Problem.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Problem message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Problem & rollcall.v1.Problem.$Shape} Problem
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Problem & rollcall.v1.Problem.$Shape;
+        }
+
+        namespace Problem {
+
+            /** Properties of a Problem. */
+            interface $Properties {
+
+                /** Problem id */
+                id?: (string|null);
+
+                /** Problem kind */
+                kind?: (string|null);
+
+                /** Problem severity */
+                severity?: (rollcall.v1.ProblemSeverity|null);
+
+                /** Problem subject */
+                subject?: (rollcall.v1.ProblemSubject.$Properties|null);
+
+                /** Problem title */
+                title?: (string|null);
+
+                /** Problem evidence */
+                evidence?: (string|null);
+
+                /** Problem next */
+                next?: (string|null);
+
+                /** Problem sinceMs */
+                sinceMs?: (number|null);
+
+                /** Problem endedMs */
+                endedMs?: (number|null);
+
+                /** Problem recurrences */
+                recurrences?: (number|null);
+
+                /** Problem services */
+                services?: (string[]|null);
+
+                /** Problem instances */
+                instances?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Problem. */
+            type $Shape = rollcall.v1.Problem.$Properties;
+        }
+
+        /**
+         * Properties of a ProblemSubject.
+         * @deprecated Use rollcall.v1.ProblemSubject.$Properties instead.
+         */
+        interface IProblemSubject extends rollcall.v1.ProblemSubject.$Properties {
+        }
+
+        /** Represents a ProblemSubject. */
+        class ProblemSubject {
+
+            /**
+             * Constructs a new ProblemSubject.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ProblemSubject.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ProblemSubject member. */
+            member: string;
+
+            /** ProblemSubject namespace. */
+            namespace: string;
+
+            /** ProblemSubject service. */
+            service: string;
+
+            /** ProblemSubject version. */
+            version: string;
+
+            /** ProblemSubject instance. */
+            instance: string;
+
+            /** ProblemSubject host. */
+            host: string;
+
+            /** ProblemSubject zone. */
+            zone: string;
+
+            /** ProblemSubject name. */
+            name: string;
+
+            /**
+             * Creates a new ProblemSubject instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ProblemSubject instance
+             */
+            static create(properties: rollcall.v1.ProblemSubject.$Shape): rollcall.v1.ProblemSubject & rollcall.v1.ProblemSubject.$Shape;
+            static create(properties?: rollcall.v1.ProblemSubject.$Properties): rollcall.v1.ProblemSubject;
+
+            /**
+             * Encodes the specified ProblemSubject message. Does not implicitly {@link rollcall.v1.ProblemSubject.verify|verify} messages.
+             * @param message ProblemSubject message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ProblemSubject.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ProblemSubject message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ProblemSubject & rollcall.v1.ProblemSubject.$Shape} ProblemSubject
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ProblemSubject & rollcall.v1.ProblemSubject.$Shape;
+        }
+
+        namespace ProblemSubject {
+
+            /** Properties of a ProblemSubject. */
+            interface $Properties {
+
+                /** ProblemSubject member */
+                member?: (string|null);
+
+                /** ProblemSubject namespace */
+                namespace?: (string|null);
+
+                /** ProblemSubject service */
+                service?: (string|null);
+
+                /** ProblemSubject version */
+                version?: (string|null);
+
+                /** ProblemSubject instance */
+                instance?: (string|null);
+
+                /** ProblemSubject host */
+                host?: (string|null);
+
+                /** ProblemSubject zone */
+                zone?: (string|null);
+
+                /** ProblemSubject name */
+                name?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ProblemSubject. */
+            type $Shape = rollcall.v1.ProblemSubject.$Properties;
+        }
+
+        /**
+         * Properties of an AffectedService.
+         * @deprecated Use rollcall.v1.AffectedService.$Properties instead.
+         */
+        interface IAffectedService extends rollcall.v1.AffectedService.$Properties {
+        }
+
+        /** Represents an AffectedService. */
+        class AffectedService {
+
+            /**
+             * Constructs a new AffectedService.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.AffectedService.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** AffectedService namespace. */
+            namespace: string;
+
+            /** AffectedService service. */
+            service: string;
+
+            /** AffectedService severity. */
+            severity: rollcall.v1.ProblemSeverity;
+
+            /** AffectedService kinds. */
+            kinds: string[];
+
+            /**
+             * Creates a new AffectedService instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns AffectedService instance
+             */
+            static create(properties: rollcall.v1.AffectedService.$Shape): rollcall.v1.AffectedService & rollcall.v1.AffectedService.$Shape;
+            static create(properties?: rollcall.v1.AffectedService.$Properties): rollcall.v1.AffectedService;
+
+            /**
+             * Encodes the specified AffectedService message. Does not implicitly {@link rollcall.v1.AffectedService.verify|verify} messages.
+             * @param message AffectedService message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.AffectedService.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an AffectedService message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.AffectedService & rollcall.v1.AffectedService.$Shape} AffectedService
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.AffectedService & rollcall.v1.AffectedService.$Shape;
+        }
+
+        namespace AffectedService {
+
+            /** Properties of an AffectedService. */
+            interface $Properties {
+
+                /** AffectedService namespace */
+                namespace?: (string|null);
+
+                /** AffectedService service */
+                service?: (string|null);
+
+                /** AffectedService severity */
+                severity?: (rollcall.v1.ProblemSeverity|null);
+
+                /** AffectedService kinds */
+                kinds?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an AffectedService. */
+            type $Shape = rollcall.v1.AffectedService.$Properties;
+        }
+
+        /**
+         * Properties of a LostHost.
+         * @deprecated Use rollcall.v1.LostHost.$Properties instead.
+         */
+        interface ILostHost extends rollcall.v1.LostHost.$Properties {
+        }
+
+        /** Represents a LostHost. */
+        class LostHost {
+
+            /**
+             * Constructs a new LostHost.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.LostHost.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** LostHost host. */
+            host: string;
+
+            /** LostHost zone. */
+            zone: string;
+
+            /** LostHost instances. */
+            instances: number;
+
+            /** LostHost sinceMs. */
+            sinceMs: number;
+
+            /**
+             * Creates a new LostHost instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns LostHost instance
+             */
+            static create(properties: rollcall.v1.LostHost.$Shape): rollcall.v1.LostHost & rollcall.v1.LostHost.$Shape;
+            static create(properties?: rollcall.v1.LostHost.$Properties): rollcall.v1.LostHost;
+
+            /**
+             * Encodes the specified LostHost message. Does not implicitly {@link rollcall.v1.LostHost.verify|verify} messages.
+             * @param message LostHost message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.LostHost.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a LostHost message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.LostHost & rollcall.v1.LostHost.$Shape} LostHost
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.LostHost & rollcall.v1.LostHost.$Shape;
+        }
+
+        namespace LostHost {
+
+            /** Properties of a LostHost. */
+            interface $Properties {
+
+                /** LostHost host */
+                host?: (string|null);
+
+                /** LostHost zone */
+                zone?: (string|null);
+
+                /** LostHost instances */
+                instances?: (number|null);
+
+                /** LostHost sinceMs */
+                sinceMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a LostHost. */
+            type $Shape = rollcall.v1.LostHost.$Properties;
+        }
+
+        /**
+         * Properties of a MemberVitals.
+         * @deprecated Use rollcall.v1.MemberVitals.$Properties instead.
+         */
+        interface IMemberVitals extends rollcall.v1.MemberVitals.$Properties {
+        }
+
+        /** Represents a MemberVitals. */
+        class MemberVitals {
+
+            /**
+             * Constructs a new MemberVitals.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.MemberVitals.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MemberVitals memberId. */
+            memberId: string;
+
+            /** MemberVitals version. */
+            version: string;
+
+            /** MemberVitals uptimeMs. */
+            uptimeMs: number;
+
+            /** MemberVitals lagEntries. */
+            lagEntries: number;
+
+            /** MemberVitals diskFreeBytes. */
+            diskFreeBytes: number;
+
+            /** MemberVitals memoryUsedBytes. */
+            memoryUsedBytes: number;
+
+            /** MemberVitals memoryBudgetBytes. */
+            memoryBudgetBytes: number;
+
+            /** MemberVitals lastBackupMs. */
+            lastBackupMs: number;
+
+            /** MemberVitals backupEveryMs. */
+            backupEveryMs: number;
+
+            /**
+             * Creates a new MemberVitals instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MemberVitals instance
+             */
+            static create(properties: rollcall.v1.MemberVitals.$Shape): rollcall.v1.MemberVitals & rollcall.v1.MemberVitals.$Shape;
+            static create(properties?: rollcall.v1.MemberVitals.$Properties): rollcall.v1.MemberVitals;
+
+            /**
+             * Encodes the specified MemberVitals message. Does not implicitly {@link rollcall.v1.MemberVitals.verify|verify} messages.
+             * @param message MemberVitals message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.MemberVitals.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MemberVitals message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.MemberVitals & rollcall.v1.MemberVitals.$Shape} MemberVitals
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.MemberVitals & rollcall.v1.MemberVitals.$Shape;
+        }
+
+        namespace MemberVitals {
+
+            /** Properties of a MemberVitals. */
+            interface $Properties {
+
+                /** MemberVitals memberId */
+                memberId?: (string|null);
+
+                /** MemberVitals version */
+                version?: (string|null);
+
+                /** MemberVitals uptimeMs */
+                uptimeMs?: (number|null);
+
+                /** MemberVitals lagEntries */
+                lagEntries?: (number|null);
+
+                /** MemberVitals diskFreeBytes */
+                diskFreeBytes?: (number|null);
+
+                /** MemberVitals memoryUsedBytes */
+                memoryUsedBytes?: (number|null);
+
+                /** MemberVitals memoryBudgetBytes */
+                memoryBudgetBytes?: (number|null);
+
+                /** MemberVitals lastBackupMs */
+                lastBackupMs?: (number|null);
+
+                /** MemberVitals backupEveryMs */
+                backupEveryMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MemberVitals. */
+            type $Shape = rollcall.v1.MemberVitals.$Properties;
+        }
+
+        /**
+         * Properties of a TrendPoint.
+         * @deprecated Use rollcall.v1.TrendPoint.$Properties instead.
+         */
+        interface ITrendPoint extends rollcall.v1.TrendPoint.$Properties {
+        }
+
+        /** Represents a TrendPoint. */
+        class TrendPoint {
+
+            /**
+             * Constructs a new TrendPoint.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.TrendPoint.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** TrendPoint timeMs. */
+            timeMs: number;
+
+            /** TrendPoint callsPerMinute. */
+            callsPerMinute: number;
+
+            /** TrendPoint errorsPerMinute. */
+            errorsPerMinute: number;
+
+            /** TrendPoint instances. */
+            instances: number;
+
+            /** TrendPoint problems. */
+            problems: number;
+
+            /**
+             * Creates a new TrendPoint instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns TrendPoint instance
+             */
+            static create(properties: rollcall.v1.TrendPoint.$Shape): rollcall.v1.TrendPoint & rollcall.v1.TrendPoint.$Shape;
+            static create(properties?: rollcall.v1.TrendPoint.$Properties): rollcall.v1.TrendPoint;
+
+            /**
+             * Encodes the specified TrendPoint message. Does not implicitly {@link rollcall.v1.TrendPoint.verify|verify} messages.
+             * @param message TrendPoint message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.TrendPoint.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a TrendPoint message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.TrendPoint & rollcall.v1.TrendPoint.$Shape} TrendPoint
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.TrendPoint & rollcall.v1.TrendPoint.$Shape;
+        }
+
+        namespace TrendPoint {
+
+            /** Properties of a TrendPoint. */
+            interface $Properties {
+
+                /** TrendPoint timeMs */
+                timeMs?: (number|null);
+
+                /** TrendPoint callsPerMinute */
+                callsPerMinute?: (number|null);
+
+                /** TrendPoint errorsPerMinute */
+                errorsPerMinute?: (number|null);
+
+                /** TrendPoint instances */
+                instances?: (number|null);
+
+                /** TrendPoint problems */
+                problems?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a TrendPoint. */
+            type $Shape = rollcall.v1.TrendPoint.$Properties;
         }
 
         /**

@@ -49,6 +49,7 @@ export type GuardedMethod =
   | 'Unlock'
   | 'ListLocks'
   | 'Status'
+  | 'ListProblems'
   | 'ListMembers'
   | 'AddMember'
   | 'PromoteMember'
@@ -123,6 +124,7 @@ export const services = {
   },
   Cluster: {
     Status: { name: 'Status', path: '/rollcall.v1.Cluster/Status', request: 'StatusRequest', shape: 'unary', write: responses.writeStatusResponse },
+    ListProblems: { name: 'ListProblems', path: '/rollcall.v1.Cluster/ListProblems', request: 'ListProblemsRequest', shape: 'unary', write: responses.writeListProblemsResponse },
     ListMembers: { name: 'ListMembers', path: '/rollcall.v1.Cluster/ListMembers', request: 'ListMembersRequest', shape: 'unary', write: responses.writeListMembersResponse },
     AddMember: { name: 'AddMember', path: '/rollcall.v1.Cluster/AddMember', request: 'AddMemberRequest', shape: 'unary', write: responses.writeAddMemberResponse },
     PromoteMember: { name: 'PromoteMember', path: '/rollcall.v1.Cluster/PromoteMember', request: 'PromoteMemberRequest', shape: 'unary', write: responses.writePromoteMemberResponse },

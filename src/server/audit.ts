@@ -30,6 +30,10 @@ export class Audit {
     this.#writeLog = log;
   }
 
+  get failure(): string {
+    return this.#log?.failure ?? '';
+  }
+
   /** Call once the data directory exists, since it may contain the file. */
   open(): void {
     this.#log?.open();

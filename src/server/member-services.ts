@@ -21,7 +21,7 @@ import { certifies } from '../domain/member-ids.ts';
 import type { Random } from '../base/random.ts';
 import type { Validity } from '../domain/security/certificate-age.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
-import { checkLimitationsIn, consulHealth } from '../frontends/consul/consul-health.ts';
+import { checkLimitations, consulHealth } from '../frontends/consul/consul-health.ts';
 import type { Listener } from '../registry/health/check-messages.ts';
 import { MemberHealth } from '../registry/health/member-health.ts';
 import type { Probe } from '../registry/health/probe.ts';
@@ -133,7 +133,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     follows: () => traffic.follows.size,
     sessionStreams: () => sessions.streams,
     serviceOutages: (isVisible) => traffic.outages.list(isVisible, health.failing.all()),
-    checkLimitations: (isVisible) => checkLimitationsIn(replica, isVisible),
+    checkLimitations: (isVisible) => [...checkLimitations(replica, isVisible).values()],
     certificateValidity: options.tls?.validity,
   });
   const { listeners = () => [], probe } = options.health ?? {};

@@ -48,6 +48,9 @@ import { type XdsObserver, XdsServer } from '../frontends/xds/xds-server.ts';
 import { startConsensusThread } from './consensus-thread.ts';
 import { type HostNames, hostNames, type HostNameSettings } from './host-names.ts';
 import { ownListeners } from './own-listeners.ts';
+import { problemMonitor } from './member-problems.ts';
+import type { OwnFacts, ProblemMonitor } from '../registry/problems/monitor.ts';
+import { ProblemList } from '../registry/problems/problem-list.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
 import type { ProcessMemory } from './memory/process-memory.ts';
@@ -127,6 +130,8 @@ export interface MemberOptions
     readonly watchesPerConnectionMax: number;
     readonly watchBacklogBytesMax: number;
   };
+  /** For the list of problems. Default: none. */
+  readonly processFacts?: () => OwnFacts;
   readonly replicaObserver: ReplicaObserver;
   readonly grpcObserver: GrpcObserver;
   /** Default: calls are not traced. */
@@ -167,6 +172,8 @@ export class Member {
   readonly clusters: ClusterView;
   readonly hosts: HostNames;
   readonly omitted: OmittedInstances;
+  readonly problems: ProblemList;
+  readonly #monitor: ProblemMonitor;
   readonly #remotes: Remotes;
   readonly #options: MemberOptions;
   readonly #lock: DirectoryLock;
@@ -221,6 +228,8 @@ export class Member {
     this.view = services.view;
     this.clusters = services.clusters;
     this.hosts = hostNames(this, clock, options.dns);
+    this.#monitor = problemMonitor({ ...options, replica, services, omitted: this.omitted, onError: this.onError });
+    this.problems = new ProblemList(this.#monitor, this.access);
     reportFreshness(replica);
     this.#grpc = this.#grpcServer(services);
     this.calls = this.#grpc.calls;
@@ -309,6 +318,7 @@ export class Member {
   async start(): Promise<void> {
     const { host, port } = this.#options.listenClient;
     this.#clientPort = await this.#grpc.listen(host, port);
+    this.#monitor.start();
     await this.replica.start((port) => (this.#peerPort = port));
   }
 
@@ -345,7 +355,8 @@ export class Member {
         );
         this.traffic.addWatchers(xds);
         services.callers.addFollowers(() => xds.followers());
-        return [...ownServices(context, { ...services, access: services.access.admin }), ...xds.services];
+        const apis = { ...services, access: services.access.admin, problems: this.problems };
+        return [...ownServices(context, apis), ...xds.services];
       },
       access: this.access,
       jwt: options.jwt,
@@ -389,6 +400,7 @@ export class Member {
   }
 
   async #stop(graceMs: number): Promise<void> {
+    this.#monitor.stop();
     // Transfer leadership first, so that calls that arrive during the drain go to the new leader.
     await this.replica.handOver(graceMs / 2);
     this.#health.stop();

@@ -1,5 +1,3 @@
-import { remoteCounts } from '../registry/api/traffic/fallback-reports.ts';
-import { countOverdueRoutes } from '../registry/api/traffic/policies.ts';
 import { supportedLevels } from '../domain/feature-levels.ts';
 import { formatFileProblem } from '../base/text/file-text.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
@@ -19,6 +17,8 @@ import { LoopMonitor } from './telemetry/loop-monitor.ts';
 import { diskWriteRecorder } from './telemetry/measured-disk.ts';
 import { MeshTelemetry } from './telemetry/mesh-telemetry.ts';
 import { MemberMetrics } from './telemetry/metrics.ts';
+import { metricsSource } from './telemetry/metrics-source.ts';
+import { ProcessFacts } from './process-facts.ts';
 import { countReplicaEvent } from './telemetry/replica-metrics.ts';
 import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
@@ -42,8 +42,6 @@ import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import { awaitStartupSpace } from './startup-space.ts';
 import { ScheduledBackups } from './scheduled-backups.ts';
 import { priorityText } from './thread-priority.ts';
-import { configTableName } from '../core/state-machine/tables/config-table.ts';
-import { sizeOfKeys } from '../core/state-machine/tables/key-sessions.ts';
 import { webServer, type WebServerOptions } from './web-server.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
 
@@ -120,6 +118,7 @@ class MemberRun {
   readonly #metrics = new MemberMetrics();
   readonly #audit: Audit;
   readonly #mesh: MeshTelemetry;
+  readonly #facts: ProcessFacts;
   #backups: ScheduledBackups | undefined;
   #http: HttpServer | undefined;
   #httpAddress: Promise<string> | undefined;
@@ -147,7 +146,9 @@ class MemberRun {
     this.#options = options;
     this.#log = log;
     this.#clock = clock;
-    this.#mesh = new MeshTelemetry({ metrics: this.#metrics, logger: log.logger, clock });
+    const failures = { auditFailure: () => this.#audit.failure, droppedLogLines: () => log.droppedLines() };
+    const { incidents } = (this.#facts = new ProcessFacts({ config, clock, ...failures }));
+    this.#mesh = new MeshTelemetry({ metrics: this.#metrics, logger: log.logger, clock, incidents });
     this.#audit = new Audit({ ...config.audit, clock, log: (line) => this.#writeLog(line) });
   }
 
@@ -190,22 +191,7 @@ class MemberRun {
     this.#member = member;
     if (this.#stopping) return;
     this.#audit.open();
-    this.#metrics.bind({
-      status: () => member.status(),
-      counts: () => member.replica.state.counts(),
-      stateBytes: () => member.replica.state.storedBytes,
-      configSize: () => sizeOfKeys(member.replica.state.table(configTableName)),
-      outages: () => member.traffic.outages.counts(),
-      overdueRoutes: () => countOverdueRoutes(member.replica.state, this.#clock.wallMs()),
-      remotes: () => remoteCounts(member.clusters),
-      watchCounts: () => {
-        const counts = member.hub.counts();
-        return { ...counts, watches: counts.watches + member.traffic.follows.size };
-      },
-      callsInFlight: () => member.callsInFlight,
-      quotas: () => member.quotas.all,
-      droppedLogLines: () => this.#log.droppedLines(),
-    });
+    this.#metrics.bind(metricsSource(member, this.#clock, this.#log));
     this.#listening = this.#startListeners(member);
     const addresses = await this.#listening;
     await this.#options.releasePorts?.();
@@ -243,19 +229,21 @@ class MemberRun {
     if (paths === undefined) return undefined;
     const log = (line: LogLine): void => this.#writeLog(line);
     const source = await openCertificates({ paths, memberId, clock: this.#clock, metrics: this.#metrics, log });
+    this.#facts.followCertificates(source);
     const allowed = { allowsAnonymous: anonymousClients, allowsLocalPlaintext: localPlaintext };
     return { source, paths, validity: () => source.validity, allowsPlaintext: insecure, ...allowed };
   }
 
   async #open(memory: ProcessMemory): Promise<Member> {
     const config = this.#config;
-    this.#jwt = await openJwtVerifier(config.issuers, this.#clock, (message) =>
-      this.#writeLog({ level: 'warn', message, fields: {} }),
-    );
+    this.#jwt = await openJwtVerifier(config.issuers, this.#clock, (message) => {
+      this.#facts.incidents.note('jwt-keys-fail', 'the keys of a JWT issuer cannot be read', message);
+      this.#writeLog({ level: 'warn', message, fields: {} });
+    });
     const { logger } = this.#log;
     const { slowMs } = config.log;
     const { version, join, joinRestored, rejoin } = this.#options;
-    const telemetry = { metrics: this.#metrics, logger, clock: this.#clock, slowMs };
+    const telemetry = { metrics: this.#metrics, logger, clock: this.#clock, slowMs, incidents: this.#facts.incidents };
     return Member.open({
       memberId: config.memberId,
       version,
@@ -286,7 +274,11 @@ class MemberRun {
       alwaysEnforces: config.alwaysEnforces,
       onSecretRead: this.#audit.onSecretRead,
       jwt: this.#jwt,
-      onRejected: (rejection) => this.#audit.rejected(rejection),
+      processFacts: this.#facts.read,
+      onRejected: (rejection) => {
+        this.#facts.denied(rejection);
+        this.#audit.rejected(rejection);
+      },
       onChanged: (change) => this.#audit.changed(change),
       clock: this.#clock,
       random: new SystemRandom(),
@@ -319,7 +311,10 @@ class MemberRun {
       },
       clock: this.#clock,
       random: new SystemRandom(),
-      onDropped: (cause, spans) => this.#metrics.droppedSpans.inc({ cause }, spans),
+      onDropped: (cause, spans) => {
+        this.#metrics.droppedSpans.inc({ cause }, spans);
+        if (cause === 'collector') this.#facts.incidents.note('telemetry-lost', 'the collector of spans fails', '');
+      },
       onFailed: (message, error) => this.#log.logger.warn({ err: error }, message),
     }));
   }
@@ -340,7 +335,10 @@ class MemberRun {
       clock: this.#clock,
       read: () => replica.backup(this.#options.version),
       log: (line) => this.#writeLog(line),
-      onNewest: (timeMs) => this.#metrics.backupTimestamp.set(timeMs / 1_000),
+      onNewest: (timeMs) => {
+        this.#facts.lastBackupMs = timeMs;
+        this.#metrics.backupTimestamp.set(timeMs / 1_000);
+      },
     });
   }
 
@@ -416,6 +414,7 @@ class MemberRun {
 
   #event(event: ReplicaEvent): void {
     countReplicaEvent(this.#metrics, event);
+    this.#facts.event(event);
     const line = logLineOf(event, this.#config.log.slowMs);
     this.#writeLog({ ...line, fields: { ...line.fields, event: event.kind } });
     // Checks in the next turn, after the event was handled.

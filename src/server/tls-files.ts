@@ -20,7 +20,7 @@ export interface TlsFilesOptions {
   readonly paths: TlsPaths;
   readonly memberId: string;
   readonly clock: Clock;
-  /** Called once for each version of the files that cannot be used. The last good ones stay in use. */
+  /** Called once for each reason why the files cannot be used. The last good ones stay in use. */
   readonly onRejected: (error: Error) => void;
   readonly onRenewed: (validity: Validity) => void;
 }
@@ -61,6 +61,10 @@ export class TlsFiles implements TlsSource {
     return this.#validity;
   }
 
+  get rejection(): string {
+    return this.#rejection;
+  }
+
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -74,10 +78,11 @@ export class TlsFiles implements TlsSource {
     try {
       const texts = await read(paths);
       const digest = digestOf(texts);
+      const renewed = digest === this.#seen ? undefined : checked(texts, this.#options);
       this.#rejection = '';
-      if (digest === this.#seen) return;
+      if (renewed === undefined) return;
       this.#seen = digest;
-      const { material, validity } = checked(texts, this.#options);
+      const { material, validity } = renewed;
       this.#material = material;
       this.#validity = validity;
       for (const listener of this.#listeners) listener();

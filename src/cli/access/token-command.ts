@@ -47,10 +47,17 @@ export function addTokenCommand(program: Command, io: CliIo): void {
       const tokens = await withRetryNotices(context, (client) => client.access.tokens());
       if (output.format === 'json') await output.json('rollcall.tokens.v1', { tokens: [...tokens] });
       else {
-        const rows = tokens.map(({ createdBy, createdMs, expiresMs, id, name }) => {
-          return [name, dateOf(expiresMs), dateOf(createdMs), createdBy, id];
+        const rows = tokens.map(({ createdBy, createdMs, expiresMs, id, lastUsedMs, name }) => {
+          return [
+            name,
+            dateOf(expiresMs),
+            dateOf(createdMs),
+            createdBy,
+            id,
+            lastUsedMs ? `${new Date(lastUsedMs).toISOString().slice(0, 16)}Z` : '',
+          ];
         });
-        await output.table(['NAME', 'EXPIRES', 'CREATED', 'CREATED BY', 'ID'], rows);
+        await output.table(['NAME', 'EXPIRES', 'CREATED', 'CREATED BY', 'ID', 'LAST USED'], rows);
       }
     });
   addRevocation(token, io);

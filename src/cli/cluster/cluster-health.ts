@@ -1,14 +1,14 @@
-import { memoryThresholds } from '../../domain/limits/memory-limits.ts';
-import { expiryWarning } from '../../domain/security/certificate-age.ts';
+import { problemKinds } from '../../domain/problems/kinds.ts';
+import { resourceProblems } from '../../domain/problems/member-rules.ts';
+import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { MemberReport } from '../../client/types.ts';
 import type { SurveyedMember, ClusterView, FoundCluster } from './cluster-status.ts';
 import { isReadReplica, mostUpToDate, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';
 import { startHint } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { evenVotersText } from './membership-table.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { clusterIdsOf, leaderlessHint } from './status-command.ts';
-import { formatBytes } from '../values.ts';
 
 type Fields = JsonFields<'rollcall.status.v1'>;
 export type Verdict = Fields['verdict'];
@@ -17,16 +17,10 @@ type Problem = Fields['problems'][number];
 /** The document without its fields about the leader. */
 export type ClusterHealth = Omit<Fields, 'leader' | 'notes' | 'term'>;
 
-/**
- * A member with less lag, in entries, counts as up to date: members respond at different times, and a busy cluster
- * commits hundreds of entries per second.
- */
-const lagMax = 1_000;
-const lagAdvice = 'see whether it catches up: `rollcall top`; if not, its log says why';
+const lagMax = thresholds.lagEntries;
+const lagAdvice = problemKinds.behind.next;
 /** Several heartbeats: a member that was silent for this long may hang. */
 const heardMsMax = 1_000;
-/** Below this, there is little time left to act before the cluster rejects writes. */
-const diskFreeBytesMin = 512 * 1024 * 1024;
 
 const splitPage = '"If both clusters run" in docs/operating/disaster.md';
 
@@ -192,27 +186,7 @@ function problemsOf(surveyed: SurveyedMember, nowMs: number): Problem[] {
   if (lag > lagMax && kindOf(surveyed) !== 'learner') {
     add('behind', `is behind: its state lacks ${lag} committed entries`, lagAdvice);
   }
-  if (report.diskFreeBytes < diskFreeBytesMin) {
-    const next = 'free space on the disk of its data directory, or enlarge it';
-    add('disk-nearly-full', `has ${formatBytes(report.diskFreeBytes)} of free disk left`, next);
-  }
-  const { memoryBudgetBytes: budget, memoryUsedBytes: used } = report;
-  const freeMemory = 'remove instances or keys, or raise limits.memoryBytes or the limit of the container';
-  if (budget > 0 && used >= memoryThresholds(budget).warnBytes) {
-    add('memory-nearly-full', `uses ${formatBytes(used)} of its memory budget of ${formatBytes(budget)}`, freeMemory);
-  }
-  if (report.memoryLimited) add('memory-limited', 'leads, and rejects new data for lack of memory', freeMemory);
-  if (report.writesLimited) {
-    const next = 'free space on the disks of the members, or enlarge them; then it accepts all writes again';
-    add('writes-limited', 'leads, and refuses writes that need room: too few members have it on their disks', next);
-  }
-  if (report.backupError !== '') {
-    const next = 'check the free space and permissions of its backup.directory; it retries within 5 minutes';
-    add('backup-failed', `failed to write its scheduled backup: ${report.backupError}`, next);
-  }
-  const { certificateExpiresMs: expiresMs, certificateValidFromMs: validFromMs = 0 } = report;
-  const trouble = expiresMs === 0 ? undefined : expiryWarning({ expiresMs, validFromMs }, nowMs);
-  if (trouble !== undefined) add('certificate-expires', `has a certificate that ${trouble.problem}`, trouble.next);
+  for (const [kind, message] of resourceProblems(report, nowMs)) add(kind, message, problemKinds[kind].next);
   return found;
 }
 

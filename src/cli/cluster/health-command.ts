@@ -8,9 +8,18 @@ import type { CliIo } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
+import { tryProblems } from './problem-list.ts';
 import { requireLeader } from './status-command.ts';
-import { limitationNotes, type Note, notesOf, omissionNotes, outageNotes, permissionNotes } from './status-notes.ts';
+import {
+  limitationNotes,
+  listedNotes,
+  type Note,
+  notesOf,
+  omissionNotes,
+  outageNotes,
+  permissionNotes,
+} from './status-notes.ts';
 
 const examples = `
 Examples:
@@ -35,22 +44,30 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
       'Shows whether the cluster is healthy, which member leads, how many services and instances it has, and what to ' +
         'do about each problem. Exits with 0 if there is no problem, with 1 if the cluster serves but has problems, ' +
         'and with 5 if no leader with a majority responds. Members have 1s to respond, or the time of --timeout; if ' +
-        'no leader responds, all are queried again and have 10s.',
+        'no leader responds, all are queried again and have 10s. The other entries of `rollcall problems` follow as ' +
+        'notes, which do not change the exit code.',
     )
     .addHelpText('after', examples)
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
       const { output, servers, serversGiven, timeoutGiven, timeoutMs } = context;
       const nowMs = new SystemClock().wallMs();
-      const [found, notes] = await withClient(context, async (client) => {
+      const [found, listed, ownNotes] = await withClient(context, async (client) => {
         const survey = (waitMs: number): Promise<ClusterView> => surveyCluster(client, servers, serversGiven, waitMs);
         const first = await survey(timeoutGiven ? timeoutMs : responseMsMax);
         const last = first.leader === undefined && !timeoutGiven ? await survey(timeoutMs) : first;
         const signal = AbortSignal.timeout(responseMsMax);
-        const ofCluster = last.leader === undefined ? [] : await notesOf(client, signal, nowMs);
+        const [ofCluster, list] =
+          last.leader === undefined
+            ? [[], undefined]
+            : await Promise.all([
+                notesOf(client, signal, nowMs),
+                tryProblems(client, timeoutGiven ? timeoutMs : 2 * responseMsMax),
+              ]);
         const reports = last.surveyed.flatMap(({ report }) => report ?? []);
         return [
           last,
+          list,
           [
             ...outageNotes(last.leader?.serviceOutages ?? []),
             ...ofCluster,
@@ -64,6 +81,7 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
       const isOfVariable = command.getOptionValueSourceWithGlobals('server') === 'env';
       const view = isOfVariable ? withoutStrays(found, output) : found;
       const health = healthOf(view, servers, nowMs);
+      const notes = [...ownNotes, ...listedNotes(listed, health.problems, ownNotes)];
       const { leader } = view;
       if (output.format === 'json') {
         const advised = <T extends { readonly next: string }>(each: T): T => ({

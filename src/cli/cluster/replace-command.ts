@@ -12,7 +12,7 @@ import { showMembership, warnIfEvenVoters } from './membership-table.ts';
 import { isLagging, operationErrorOf } from './operation-errors.ts';
 import type { ReasonFlags } from './reason-option.ts';
 import { withReason } from './reason-option.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { surveyTimeoutMs } from './status-command.ts';
 import { unlessAborted } from '../unless-aborted.ts';
 import { formatDuration } from '../values.ts';

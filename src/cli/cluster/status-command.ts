@@ -8,7 +8,8 @@ import { contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes, startHint } from '../exit-codes.ts';
 import type { Column } from '../output/output.ts';
 import { wideText } from '../output/output.ts';
-import { formatBytes, formatDuration } from '../values.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
+import { formatDuration } from '../values.ts';
 
 const examples = `
 Examples:

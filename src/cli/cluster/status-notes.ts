@@ -1,15 +1,40 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { MemberReport, TrafficPolicy } from '../../client/types.ts';
+import type { MemberReport, ProblemsListed, TrafficPolicy } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
+import { openProblems } from './problem-list.ts';
 import { serviceText } from '../registry/policy-list.ts';
 import type { ServiceOutage } from '../../domain/instances/service-outage.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 /** A warning for the operator that does not affect cluster health. */
 export type Note = JsonFields<'rollcall.status.v1'>['notes'][number];
+
+/** `status` has always reported these itself, at once and also of older members. The list would only repeat them late. */
+const ownKinds: ReadonlySet<string> = new Set([
+  ...['no-leader', 'several-clusters', 'even-voters', 'versions-differ', 'silent', 'not-ready', 'fenced', 'not-joined'],
+  ...['disk-nearly-full', 'writes-limited', 'memory-nearly-full', 'memory-limited', 'certificate-expires'],
+  ...['backup-failed', 'route-overdue', 'instance-omitted', 'check-limited', 'permissions-off'],
+]);
+
+/** The part of the members' list that `status` has not reported already. */
+export function listedNotes(
+  listed: ProblemsListed | undefined,
+  problems: readonly Pick<Note, 'kind'>[],
+  notes: readonly Note[],
+): Note[] {
+  const reported = new Set([...problems, ...notes].map(({ kind }) => kind.replace('replica-', '')));
+  // A problem of a member explains the gap that it leaves.
+  const gaps = problems.length === 0 && listed?.computedMs ? listed.gaps : [];
+  return [
+    ...openProblems(listed)
+      .filter(({ kind }) => !ownKinds.has(kind) && !reported.has(kind))
+      .map(({ evidence, kind, next, title }) => ({ kind, message: evidence ? `${title}: ${evidence}` : title, next })),
+    ...gaps.map((message) => ({ kind: 'gap', message, next: 'see `rollcall problems`' })),
+  ];
+}
 
 /** Returns no notes if the members are too old for these requests, or reject them. */
 export async function notesOf(client: RollcallClient, signal: AbortSignal, nowMs: number): Promise<Note[]> {

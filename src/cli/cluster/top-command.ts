@@ -2,12 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import type { MemberReport } from '../../client/types.ts';
+import type { MemberReport, ProblemsListed } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { kindOf, lagOf, mostUpToDate, reportsOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo, Screen } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { tableLines } from '../output/output.ts';
+import { openProblems, tryProblems } from './problem-list.ts';
 import { requireLeader, surveyTimeoutMs } from './status-command.ts';
 import { rateText, topHeader, topLines, topRow, type TopSample, topStats, type TopStats } from './top-stats.ts';
 import { unlessAborted } from '../unless-aborted.ts';
@@ -28,7 +29,7 @@ interface TopFlags {
 
 type TopActivity = Pick<JsonFields<'rollcall.top.v1'>, 'callers' | 'flapping'>;
 
-/** With three members, both tables fit a terminal of 24 lines. */
+/** With three members, two full tables fit a terminal of 24 lines. */
 const activityRowsMax = 5;
 
 export function addTopCommand(program: Command, io: CliIo): void {
@@ -36,7 +37,7 @@ export function addTopCommand(program: Command, io: CliIo): void {
     .command('top')
     .summary('show live member activity')
     .description(
-      'Shows member activity, the busiest callers and flapping services, updated every interval, until q or ' +
+      'Shows member activity, problems, the busiest callers and flapping services, updated every interval, until q or ' +
         'Ctrl-C. With --once, with --output json, or if ' +
         'standard output is not a terminal, prints one measurement and exits, with 5 if no leader with a majority ' +
         'answers.',
@@ -66,6 +67,7 @@ class TopRun {
   readonly #context: CliContext;
   readonly #client: RollcallClient;
   readonly #intervalMs: number;
+  #listed: ProblemsListed | undefined;
 
   constructor(context: CliContext, client: RollcallClient, intervalMs: number) {
     this.#context = context;
@@ -83,7 +85,7 @@ class TopRun {
     if (before === undefined || now === undefined) return;
     const figures = topStats(before, now);
     if (output.format === 'json') await this.#printJson(figures);
-    else await output.lines(linesOf(figures));
+    else await output.lines(linesOf(figures, this.#listed));
     requireLeader(this.#context, figures.view);
   }
 
@@ -101,7 +103,7 @@ class TopRun {
       // The first frame has no rates yet.
       let now = before;
       while (before !== undefined && now !== undefined) {
-        stdout.write(frame(linesOf(topStats(before, now)), screen));
+        stdout.write(frame(linesOf(topStats(before, now), this.#listed), screen));
         before = now;
         await this.#pause(signal);
         now = await this.#sampleUnless(signal);
@@ -120,7 +122,10 @@ class TopRun {
   async #sample(): Promise<TopSample> {
     const { servers, serversGiven } = this.#context;
     const view = await surveyCluster(this.#client, servers, serversGiven, surveyTimeoutMs(this.#context), true);
-    return { atMs: performance.now(), view };
+    const atMs = performance.now();
+    const responds = reportsOf(view.surveyed).length > 0;
+    this.#listed = responds ? await tryProblems(this.#client, surveyTimeoutMs(this.#context)) : undefined;
+    return { atMs, view };
   }
 
   async #pause(signal: AbortSignal): Promise<void> {
@@ -142,6 +147,8 @@ class TopRun {
       watches,
       sessionStreams,
       ...topActivity(reportsOf(view.surveyed)),
+      problems: openProblems(this.#listed),
+      gaps: this.#listed?.gaps ?? ['no member that responds has a list of problems'],
       members: members.map(({ surveyed, appliedPerSecond }) => {
         const { address, memberId, report } = surveyed;
         return {
@@ -162,7 +169,7 @@ class TopRun {
   }
 }
 
-function linesOf(figures: TopStats): string[] {
+function linesOf(figures: TopStats, listed: ProblemsListed | undefined): string[] {
   const table = tableLines(
     topHeader,
     figures.members.map((member) => topRow(member)),
@@ -171,6 +178,7 @@ function linesOf(figures: TopStats): string[] {
     ...topLines(figures).map(printable),
     '',
     ...table,
+    ...problemLines(listed),
     ...activityLines(topActivity(reportsOf(figures.view.surveyed))),
   ];
 }
@@ -215,6 +223,13 @@ function topActivity(reports: readonly MemberReport[]): TopActivity {
 /** Does not extrapolate from the short period of a member that has just started. */
 function rate(count: number, periodMs: number, unitMs: number): number {
   return (count * unitMs) / Math.max(periodMs, unitMs);
+}
+
+function problemLines(listed: ProblemsListed | undefined): string[] {
+  const gaps = listed?.gaps.map((gap) => ['unknown', gap]) ?? [];
+  const rows = [...openProblems(listed).map(({ severity, title }) => [severity, title]), ...gaps];
+  const more = rows.length > activityRowsMax ? ` (${activityRowsMax} of ${rows.length}; see rollcall problems)` : '';
+  return section(['SEVERITY', `PROBLEM${more}`], rows);
 }
 
 function activityLines({ callers, flapping }: TopActivity): string[] {

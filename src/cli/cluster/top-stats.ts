@@ -2,7 +2,8 @@ import type { MemberReport } from '../../client/types.ts';
 import type { SurveyedMember, ClusterView } from './cluster-status.ts';
 import { mostUpToDate, lagOf, reportsOf } from './cluster-status.ts';
 import { lastContactText, roleText } from './status-command.ts';
-import { formatBytes, formatDuration } from '../values.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
+import { formatDuration } from '../values.ts';
 
 /** The state of the cluster at one moment. */
 export interface TopSample {

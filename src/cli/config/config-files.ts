@@ -10,7 +10,7 @@ import { noSchemaText, withChangeOptions } from './config-writes.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { bytesOf } from '../input-file.ts';
 import type { KeyFile, KeyFormat } from './key-file.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 interface ExportFlags {
   readonly prefix?: string;

@@ -10,7 +10,7 @@ import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import type { ImportFormat, KeyFile } from './key-file.ts';
 import type { FileKey } from './key-parts.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 export interface ImportFlags {
   readonly prefix?: string;

@@ -9,9 +9,9 @@ import { entryFields, isHidden, isText, printableLine, revealText, shareText, va
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Column, wideText } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted, formatBytes } from '../../base/text/quantities.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
-import { formatBytes, parseInteger } from '../values.ts';
+import { parseInteger } from '../values.ts';
 
 interface ReadFlags {
   readonly reveal?: true;

@@ -5,7 +5,7 @@ import { isReached } from '../../client/config/config-release.ts';
 import type { ConfigEntry, ConfigWritten } from '../../client/config/config-types.ts';
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { withKeyAdvice } from './config-errors.ts';
 import { putPreserving } from './config-put.ts';
 import { nextOf } from './config-shares.ts';

@@ -3,7 +3,7 @@ import { printable } from '../../base/text/printable.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { releasedKeyOf } from '../../client/config/next-key.ts';
 import type { JsonFields } from '../output/json-documents.ts';
-import { formatBytes } from '../values.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
 
 // Formats key values, which may be secret, long or binary.
 

@@ -3,7 +3,7 @@ import type { FileProblem } from '../../base/text/file-text.ts';
 import { isLockFlags } from '../../domain/settings/key-flags.ts';
 import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
 import { bytesOf, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 // Parses the output of `consul kv export`, Consul's `/v1/kv/?recurse` and `etcdctl get --prefix -w json`. None of these
 // can be confused with our own file format.

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { gaps, listedProblem, problemDocuments, serviceHealth } from './json-problems.ts';
 import { callDocuments, recentStats } from './json-calls.ts';
 import { configDocuments } from './json-config.ts';
 import { historyDocuments } from './json-history.ts';
@@ -55,6 +56,7 @@ const token = part('token', {
   createdMs: count('Unix milliseconds'),
   createdBy: text('identity that created it'),
   id: text('tells the tokens of a name apart; for `token revoke --id`'),
+  lastUsedMs: count('Unix milliseconds; 0: no member remembers a use').optional(),
 });
 
 const memberRole = z.enum(['follower', 'candidate', 'leader', 'forming', 'starting', 'unrecognised']);
@@ -281,6 +283,7 @@ export const jsonDocuments = {
         service: text('its name'),
         instances: count('how many are registered'),
         modifyRevision: count('revision of the last change in it'),
+        ...serviceHealth,
       }),
       'by name',
     ),
@@ -375,6 +378,7 @@ export const jsonDocuments = {
     instances: list(instance, 'all matching instances, by service and id'),
   }),
   ...statusDocuments,
+  ...problemDocuments,
   'rollcall.cluster-status.v1': document('rollcall.cluster-status.v1', {
     leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
@@ -458,6 +462,8 @@ export const jsonDocuments = {
     sessionStreams: count('open session streams, on all members that respond'),
     callers: list(topCaller, 'the busiest first, up to 20 from each member'),
     flapping: list(flappingService, 'up to 20, the one with most changes first'),
+    problems: list(listedProblem, 'the open ones, the worst first'),
+    gaps,
     members: list(topMember, 'one for each member, and for each address that did not respond'),
   }),
   'rollcall.dev.v1': document('rollcall.dev.v1', {

@@ -31,19 +31,7 @@ const problem = part('problem', {
 });
 
 const note = part('note', {
-  kind: z
-    .enum([
-      'route-overdue',
-      'remote',
-      'fallback-active',
-      'instance-omitted',
-      'check-limited',
-      'mass-expiry',
-      'fail-open',
-      'replica-behind',
-      'permissions-off',
-    ])
-    .describe('the subject'),
+  kind: text('a [kind of problem](problems.md), `replica-behind`, or `gap` for what the members could not examine'),
   message: text('human-readable text'),
   next: text('what to do about it'),
 });

@@ -59,8 +59,3 @@ function instanceText(instance: Instance): string {
   const state = stateText(instance);
   return [`${service}/${id}`, ...endpoints.map(formatEndpoint), ...(state === 'up' ? [] : [state])].join('  ');
 }
-
-/** @param plural Default: the noun with an `s`. */
-export function counted(count: number, noun: string, plural = `${noun}s`): string {
-  return `${count} ${count === 1 ? noun : plural}`;
-}

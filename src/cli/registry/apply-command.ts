@@ -10,7 +10,7 @@ import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
 import type { JsonFields } from '../output/json-documents.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { collecting } from '../values.ts';
 
 const examples = `

@@ -7,7 +7,7 @@ import type { CliContext, CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 const examples = `
 Examples:

@@ -6,7 +6,7 @@ import { FileError, textOf } from '../../base/text/file-text.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { readYaml } from '../../base/text/yaml-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import type { Declared } from './apply-file.ts';
 import { checkUnique, instanceFields, parseDeclared, rejectionsOf } from './apply-file.ts';
 

@@ -13,7 +13,7 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { originsOf } from '../sync/copy-notes.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { durationOption, parseLongDuration, single } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 

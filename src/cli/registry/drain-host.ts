@@ -6,7 +6,7 @@ import { shortName } from '../../format/map-text.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
 import { isUnknown, unknownHost } from './hosts-command.ts';

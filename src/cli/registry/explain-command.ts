@@ -14,7 +14,7 @@ import { type Output, tableLines } from '../output/output.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
 import { recentCalls, recentCallsLines } from './recent-calls.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 const examples = `
 Examples:

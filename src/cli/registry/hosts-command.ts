@@ -8,7 +8,7 @@ import { shortName } from '../../format/map-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import type { Column } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { formatEndpoint, single } from '../values.ts';
 
 const examples = `

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import type { Discovered, Paged, ServicesListed } from '../../client/types.ts';
+import type { Discovered, Paged, ProblemsListed, ServicesListed } from '../../client/types.ts';
+import { tryProblems } from '../cluster/problem-list.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -7,7 +8,8 @@ import type { FilterFlags } from './filter-options.ts';
 import { filterOf, withFilterOptions } from './filter-options.ts';
 import type { Output } from '../output/output.ts';
 import { wideText } from '../output/output.ts';
-import { counted, instanceColumns } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
+import { instanceColumns } from '../output/render.ts';
 import { formatDuration, parseInteger } from '../values.ts';
 
 const servicesExamples = `
@@ -52,27 +54,48 @@ export function addServicesCommand(program: Command, io: CliIo): void {
     program
       .command('services')
       .summary('list services')
-      .description('Lists the services of a namespace and how many instances each has.')
+      .description('Lists the services of a namespace, with their number of instances and their health.')
       .option('--prefix <text>', 'only services whose names start with this', ''),
   )
     .addHelpText('after', servicesExamples)
     .action(async (flags: ReadFlags, command: Command) => {
       const context = contextOf(command, io);
-      const listed = await withRetryNotices(context, (client) =>
-        client.listServices({ ...readOptions(context, flags), prefix: flags.prefix ?? '' }),
+      const [listed, problems] = await withRetryNotices(
+        context,
+        async (client) =>
+          [
+            await client.listServices({ ...readOptions(context, flags), prefix: flags.prefix ?? '' }),
+            await tryProblems(client, context.timeoutMs),
+          ] as const,
       );
-      await showServices(context, listed);
+      await showServices(context, listed, problems);
     });
 }
 
-async function showServices({ output, namespace }: CliContext, listed: ServicesListed): Promise<void> {
-  const { services } = listed;
+async function showServices(
+  { output, namespace }: CliContext,
+  listed: ServicesListed,
+  problems: ProblemsListed | undefined,
+): Promise<void> {
+  const affected = new Map(
+    problems?.services.filter((each) => each.namespace === namespace).map((each) => [each.service, each]),
+  );
+  const otherwise = problems?.gaps.length === 0 ? 'healthy' : 'unknown';
+  const services = listed.services.map((each) => {
+    const own = affected.get(each.service);
+    return { ...each, health: own?.severity ?? otherwise, problems: own?.kinds ?? [] } as const;
+  });
   if (output.format === 'json') {
     await output.json('rollcall.services.v1', { namespace, ...freshness(listed), services });
     return;
   }
-  const rows = services.map((each) => [each.service, String(each.instances), String(each.modifyRevision)]);
-  await output.table(['SERVICE', 'INSTANCES', 'CHANGED AT REVISION'], rows);
+  const rows = services.map((each) => [
+    each.service,
+    String(each.instances),
+    String(each.modifyRevision),
+    each.problems.length === 0 ? each.health : `${each.health}: ${each.problems.join(', ')}`,
+  ]);
+  await output.table(['SERVICE', 'INSTANCES', 'CHANGED AT REVISION', 'HEALTH'], rows);
   reportFreshness(output, counted(services.length, 'service'), listed);
 }
 

@@ -1,7 +1,7 @@
 import { formatAge } from '../../base/text/duration.ts';
 import type { WatchersListed } from '../../client/types.ts';
 import type { Output } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 /** Maximum number of callers listed by name. */
 const namedMax = 10;

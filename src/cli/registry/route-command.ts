@@ -10,7 +10,7 @@ import type { Route } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { changedByText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
 import { measuredCalls, printMeasured, windowOption } from './measured-calls.ts';

@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
 import { grpcHeadBytes, grpcHealthPath, grpcResponseBytesMax, isServing } from '../../daemon/net/local-checks.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { hostPort } from './resolve-command.ts';
 
 export interface Step {

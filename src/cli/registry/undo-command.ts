@@ -6,7 +6,7 @@ import { confirmOrThrow } from '../cluster/force.ts';
 import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import type { Column } from '../output/output.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { formatDuration, parseLongDuration, single } from '../values.ts';
 import { checkGivenService } from './instance-options.ts';
 import { endpointsText, historyEndText, recentChanges, timeText } from './recent-changes.ts';

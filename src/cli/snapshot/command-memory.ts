@@ -4,7 +4,7 @@ import { SystemClock } from '../../base/system-clock.ts';
 import { containerLimit, type ReadText } from '../../server/memory/container-limit.ts';
 import { HeapLimiter } from '../../server/memory/heap-limiter.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { formatBytes } from '../values.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
 
 // These commands may run in a member's container. At the memory limit, Kubernetes kills all processes in it.
 

@@ -1,7 +1,7 @@
 import { printable } from '../../base/text/printable.ts';
 import { type CliContext, withRetryNotices } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import type { Change, LeasedService, Step, RestoreMode } from './restore-plan.ts';
 import { chunksOf } from './snapshot-file.ts';
 

@@ -2,7 +2,7 @@ import type { NewCluster } from '../../server/new-cluster.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { dateOf } from '../access/credential-text.ts';
 import type { CliContext } from '../context.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 
 /** Prints what the new cluster has, and how to start its members. */
 export async function showRestored(

@@ -7,7 +7,7 @@ import { NewFile } from '../../base/new-file.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { formatBytes } from '../values.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 import { printContent } from './snapshot-text.ts';
 

@@ -1,5 +1,5 @@
 import type { Output } from '../output/output.ts';
-import { formatBytes } from '../values.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 
 /** Prints the full backup summary in JSON mode, and otherwise the message. */

@@ -7,7 +7,7 @@ import type { Copied } from '../../sync/once.ts';
 import { type Direction, directionText } from '../../format/sync-status.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { collecting } from '../values.ts';
 import { addIstioCommand } from './istio-command.ts';
 import { keysOf, registryIn, takeOverText, workOnce } from './sync-work.ts';

@@ -3,7 +3,7 @@ import { isListenError, listenErrorText } from '../../base/net/listen-error.ts';
 import { directions, directionText } from '../../format/sync-status.ts';
 import { type CliIo, contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { keysOf, loadConfig, registryIn, takeOverText, workOnce } from './sync-work.ts';
 import { addStatusCommand } from './sync-status-command.ts';
 

@@ -4,7 +4,7 @@ import { SystemClock } from '../../base/system-clock.ts';
 import { ageText, type DirectionStatus, waitingText, directionText } from '../../format/sync-status.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { counted } from '../output/render.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { readSyncs, type SeenSync } from './read-syncs.ts';
 
 const examples = `

@@ -37,6 +37,8 @@ export interface Token {
   readonly expiresMs: number;
   readonly createdMs: number;
   readonly createdBy: string;
+  /** Unix ms; 0: no member remembers a use. */
+  readonly lastUsedMs?: number;
 }
 
 export interface CreateTokenOptions extends CallOptions {

@@ -22,6 +22,8 @@ export const peerQueryTopics = [
   // From here on, the bodies are messages of queries.proto.
   'map-edges',
   'recent-calls',
+  'member-facts',
+  'findings',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

@@ -13,6 +13,8 @@ export interface TableHistory extends TableReader {
   /** Changes after this revision are available. */
   readonly floor: number;
   readonly size: TableSize;
+  /** The scopes that have records, in no particular order. */
+  scopes(): readonly string[];
   /** Whether an encoded command only frees space or hands over locks. */
   needsNoSpace(command: Uint8Array): boolean;
   /** Decodes a command for display. Throws InvariantError if it is malformed. */

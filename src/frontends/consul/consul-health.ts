@@ -6,7 +6,6 @@ import { existingIndexIn } from './registrations/registered.ts';
 import type { RegistrationWriterOptions } from './registrations/registration-writer.ts';
 import { StatusUpdater } from './registrations/status-updater.ts';
 
-const limitationsMax = 10;
 const limitationLengthMax = 500;
 
 /** The health checking of Consul registrations. Every member needs it, even one that does not serve Consul's API. */
@@ -21,18 +20,22 @@ export function consulHealth(
 }
 
 /**
- * Describes checks that members do not fully honour, for `rollcall status`.
+ * Describes checks that members do not fully honour, one for each service.
  *
  * @param isVisible Takes `namespace/service`.
  */
-export function checkLimitationsIn(replica: Replica, isVisible: (target: string) => boolean): readonly string[] {
-  const texts: string[] = [];
+export function checkLimitations(
+  replica: Replica,
+  isVisible: (target: string) => boolean,
+  countMax: number = 10,
+): ReadonlyMap<string, string> {
+  const texts = new Map<string, string>();
   for (const [service, [first]] of existingIndexIn(replica)?.limited ?? []) {
-    if (texts.length === limitationsMax) break;
+    if (texts.size === countMax) break;
     if (first?.limitation === undefined || !isVisible(service)) continue;
     // The text contains the client's input.
     const limitation = first.limitation.slice(0, limitationLengthMax).replace(/[^ -~]+/g, '. ');
-    texts.push(`a check of ${first.name.id} of ${service}: ${limitation}`);
+    texts.set(service, `a check of ${first.name.id} of ${service}: ${limitation}`);
   }
   return texts;
 }

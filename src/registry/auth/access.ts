@@ -14,6 +14,7 @@ import {
   tokenIn,
   type Verb,
 } from '../../core/state-machine/tables/access-table.ts';
+import { CredentialUses } from './credential-uses.ts';
 import { anonymous, type Identity } from './identity.ts';
 import type { GuardedMethod, MethodName, Permission, Permissions } from './permissions.ts';
 
@@ -90,6 +91,7 @@ const everything = '*';
 
 /** Decides who may do what, by the rules that this member has applied. */
 export class Access {
+  readonly uses = new CredentialUses();
   readonly #options: AccessOptions;
   readonly #administrators: ReadonlySet<string>;
   #permissions: Permissions;
@@ -148,6 +150,7 @@ export class Access {
     const actor = `token:${name}`;
     if (expiresMs === 0) return { actor, tokenHash };
     if (expiresMs > this.#options.wallMs()) return { actor, tokenHash, expiresMs };
+    this.uses.note({ actor, tokenHash, expiresMs }, this.#options.wallMs);
     throw unauthenticated(`the token ${name} expired at ${new Date(expiresMs).toISOString()}; renew it`);
   }
 
@@ -159,6 +162,7 @@ export class Access {
    *   last one to learn that they are. Undefined: the cluster is too old for rules.
    */
   check(method: MethodName, identity: Identity, targets: () => readonly string[] = none): number | undefined {
+    this.uses.note(identity, this.#options.wallMs);
     const { enforcement, revision } = this.#present();
     const allowedAt = levelAllows(this.#options.state().featureLevel, 'access-rules') ? revision : undefined;
     const permission = must(this.#permissions[method], method);
@@ -262,6 +266,7 @@ export class Access {
   /** The error that ends a stream after credential expiry or member removal. Cheap: it runs every second per stream. */
   expiryOf(identity: Identity): RollcallError | undefined {
     const { actor, expiresMs } = identity;
+    this.uses.note(identity, this.#options.wallMs);
     const removal = this.removalOf(identity);
     if (removal !== undefined) return changed(removal);
     if (expiresMs === undefined || expiresMs > this.#options.wallMs()) return undefined;

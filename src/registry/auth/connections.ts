@@ -78,7 +78,7 @@ export class ClientIdentities {
     if (member !== undefined && isOfMember) return { actor: `member:${member}`, expiresMs };
     if (!isAuthorised) return { rejection: `the client certificate is not accepted: ${problem}` };
     const name = clientIn(certificate.subjectAltName);
-    if (name !== undefined) return { actor: `cert:${name}`, expiresMs };
+    if (name !== undefined) return { actor: `cert:${name}`, expiresMs, validFromMs: Date.parse(certificate.validFrom) };
     return { rejection: 'the client certificate has no URI rollcall://client/NAME' };
   }
 }

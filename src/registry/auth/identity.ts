@@ -10,6 +10,8 @@ export interface Identity {
   readonly origin?: string;
   /** When the credential expires, Unix ms. Absent: never. */
   readonly expiresMs?: number;
+  /** When a client certificate became valid, Unix ms. */
+  readonly validFromMs?: number;
   /** The hash of the caller's token. */
   readonly tokenHash?: string;
   /** Why the call's credential is invalid. */

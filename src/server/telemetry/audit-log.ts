@@ -81,7 +81,8 @@ export class AuditLog {
   #waitingUnits = 0;
   #dropped = 0;
   #writing: Promise<void> | undefined;
-  #hasFailed = false;
+  /** Why the last write has failed; '': it has not. */
+  failure = '';
 
   constructor(options: AuditLogOptions) {
     assert(options.maxBytes >= auditLimits.maxBytesMin, () => `an audit log of ${options.maxBytes} bytes`);
@@ -177,13 +178,13 @@ export class AuditLog {
       const failure = await this.#file.append(text).catch((error: Error) => error);
       this.#waitingUnits -= text.length;
       if (failure === undefined) {
-        this.#hasFailed = false;
+        this.failure = '';
         this.#reportDropped();
         continue;
       }
       this.#dropped += lines.reduce((sum, { events }) => sum + events, 0);
-      if (!this.#hasFailed) this.#options.onFailed(failure);
-      this.#hasFailed = true;
+      if (this.failure === '') this.#options.onFailed(failure);
+      this.failure = failure.message;
     }
     // Cleared in the same turn as the last queue check, so that a later line starts a new write loop.
     this.#writing = undefined;

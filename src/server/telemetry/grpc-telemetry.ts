@@ -1,3 +1,4 @@
+import type { Incidents } from '../../registry/problems/incidents.ts';
 import { allMethods } from '../../registry/api/methods/all.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { CallOutcome, GrpcObserver, MethodName, RejectionCause } from '../../frontends/grpc/observer.ts';
@@ -8,6 +9,7 @@ import { LogThrottle } from './log-throttle.ts';
 export interface GrpcTelemetryOptions {
   readonly metrics: MemberMetrics;
   readonly logger: Logger;
+  readonly incidents?: Incidents;
   readonly clock: Clock;
   /** Unary calls that take longer are logged. */
   readonly slowMs: number;
@@ -51,10 +53,14 @@ export class GrpcTelemetry implements GrpcObserver {
     this.#options.metrics.connectionsRejected.inc({ cause });
     // TCP health checks from load balancers connect without sending anything.
     const level = cause === 'connections' || cause === 'address' ? 'warn' : 'debug';
+    const limit = cause === 'address' ? 'limits.connectionsPerAddressMax' : 'limits.connectionsMax';
+    if (level === 'warn')
+      this.#options.incidents?.note('overloaded', `connections are rejected at ${limit}`, '', limit);
     this.#log(level, `refused ${cause}`, 'a connection was refused', { cause, address });
   }
 
   requestFailed(error: unknown): void {
+    this.#options.incidents?.note('internal-errors', 'a request has failed with an internal error', '');
     this.#log('error', 'failed', 'a request failed with an internal error', { err: error });
   }
 

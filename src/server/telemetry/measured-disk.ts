@@ -1,3 +1,5 @@
+import { thresholds } from '../../domain/problems/thresholds.ts';
+import type { Incidents } from '../../registry/problems/incidents.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Disk, DiskFile } from '../../core/storage/disk/disk.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
@@ -9,17 +11,20 @@ export type OnDiskWrite = (path: string, bytes: number, ms: number) => void;
 export interface DiskWriteOptions {
   readonly metrics: MemberMetrics;
   readonly logger: Logger;
+  readonly incidents?: Incidents;
   /** Durable writes that take longer are logged. */
   readonly slowMs: number;
 }
 
 /** Counts and times durable writes, and logs the slow ones. */
-export function diskWriteRecorder({ metrics, logger, slowMs }: DiskWriteOptions): OnDiskWrite {
+export function diskWriteRecorder({ incidents, metrics, logger, slowMs }: DiskWriteOptions): OnDiskWrite {
   return (path, bytes, ms) => {
     const file = path.startsWith('log/') ? 'log' : 'other';
     metrics.diskWrites.inc({ file });
     metrics.diskWrittenBytes.inc({ file }, bytes);
     metrics.diskWriteSeconds.observe({ file }, ms / 1_000);
+    if (ms > thresholds.slowWriteMs)
+      incidents?.note('disk-slow', 'writes to the disk are slow', `one took ${Math.round(ms)} ms`);
     if (ms > slowMs) logger.warn({ file: path, bytes, ms: Math.round(ms) }, 'a slow write to the disk');
   };
 }

@@ -1,3 +1,4 @@
+import type { Incidents } from '../../registry/problems/incidents.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { QueryOutcome } from '../../frontends/dns/dns-server.ts';
 import type { XdsObserver } from '../../frontends/xds/xds-server.ts';
@@ -8,6 +9,7 @@ import { LogThrottle } from './log-throttle.ts';
 export interface MeshTelemetryOptions {
   readonly metrics: MemberMetrics;
   readonly logger: Logger;
+  readonly incidents?: Incidents;
   readonly clock: Clock;
 }
 
@@ -33,6 +35,7 @@ export class MeshTelemetry implements XdsObserver {
   readonly rejected: XdsObserver['rejected'] = (type, { id: node }, { actor: identity, origin }, why) => {
     this.#options.metrics.xdsRejections.inc({ type });
     const fields = { type, node, identity, origin, why: why.slice(0, rejectionLengthMax) };
+    this.#options.incidents?.note('xds-rejected', 'an xDS client rejects its resources', `${origin}: ${fields.why}`);
     this.#warn(`rejected ${type}`, 'an xDS client has rejected a response and keeps its old resources', fields);
   };
 
@@ -48,7 +51,9 @@ export class MeshTelemetry implements XdsObserver {
   readonly queried = (outcome: QueryOutcome, address: string): void => {
     this.#options.metrics.dnsQueries.inc({ outcome });
     const message = pending[outcome];
-    if (message !== undefined) this.#warn(outcome, message, { address });
+    if (message === undefined) return;
+    this.#options.incidents?.note('dns-dropped', 'DNS queries are dropped', `${address}: ${message}`);
+    this.#warn(outcome, message, { address });
   };
 
   readonly remoteContact = (cluster: string, problem: string): void => {

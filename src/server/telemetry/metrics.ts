@@ -2,6 +2,7 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, type LabelValues, Reg
 import type { Quotas } from '../../domain/limits/shared-quota.ts';
 import type { Role } from '../../core/raft/types.ts';
 import type { ReplicaStatus } from '../../core/replica/types.ts';
+import type { ListProblemsResponse } from '../../gen/responses.ts';
 import type { WatchCounts } from '../../core/watch/types.ts';
 
 /** Values that are read on each scrape. All other metrics are updated as events occur. */
@@ -22,6 +23,7 @@ export interface MetricsSource {
   callsInFlight(): number;
   quotas(): Quotas['all'];
   droppedLogLines(): number;
+  problems(): Pick<ListProblemsResponse, 'gaps' | 'problems'>;
 }
 
 const latencyBuckets = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
@@ -107,6 +109,9 @@ class KeptCount<Label extends string = never> {
  */
 export class MemberMetrics {
   readonly registry = new Registry();
+
+  readonly problems = this.#gauge('rollcall_problems', 'Open problems in the whole cluster.', ['kind', 'severity']);
+  readonly problemGaps = this.#gauge('rollcall_problem_gaps', 'Reasons why the list of problems may be incomplete.');
 
   // Other clusters.
   readonly remotesTroubled = this.#gauge(
@@ -348,6 +353,10 @@ export class MemberMetrics {
     this.watchBatches.set(watch.batches);
     this.callsInFlight.set(source.callsInFlight());
     this.droppedLogLines.set(source.droppedLogLines());
+    const { gaps, problems } = source.problems();
+    this.problemGaps.set(gaps.length);
+    this.problems.reset();
+    for (const { endedMs, kind, severity } of problems) this.problems.inc({ kind, severity }, Number(endedMs === 0));
     this.quotaRejections.reset();
     for (const [quota, { limit, rejections, used }] of source.quotas()) {
       this.quotaUsed.set({ quota }, used);

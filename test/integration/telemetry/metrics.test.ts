@@ -72,6 +72,7 @@ describe('MemberMetrics', () => {
       }),
       callsInFlight: () => 12,
       quotas: () => new Map([['queries', new SharedQuota(14)]]),
+      problems: () => ({ gaps: [], problems: [] }),
       droppedLogLines: () => 13,
     });
     const expected: readonly (readonly [string, number])[] = [
@@ -131,6 +132,7 @@ describe('MemberMetrics', () => {
       }),
       callsInFlight: () => 0,
       quotas: () => new Map([['queries', new SharedQuota(14)]]),
+      problems: () => ({ gaps: [], problems: [] }),
       droppedLogLines: () => 1_000 * grown,
     });
     const names = ['watch_resets', 'watch_batches', 'watch_coalesced_batches', 'dropped_log_lines'];

@@ -26,7 +26,12 @@ const channel: Channel = {
     const method = allMethods.find(({ rpc, service }) => path === `/rollcall.v1.${service}/${rpc}`);
     assert(method !== undefined && 'handle' in method, path);
     const services = must(cluster.services.get(cluster.follower), 'a follower');
-    const apis = { ...services, access: services.access.admin, countUnknownFields: () => undefined };
+    const apis = {
+      ...services,
+      access: services.access.admin,
+      problems: { list: () => expect.unreachable() },
+      countUnknownFields: () => undefined,
+    };
     void method
       .handle(apis, request, { actor, origin: '10.0.0.9:1' })
       .then((response) => respond(null, encode(method.write, response)));

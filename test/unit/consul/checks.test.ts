@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { checkLimitationsIn } from '../../../src/frontends/consul/consul-health.ts';
+import { checkLimitations } from '../../../src/frontends/consul/consul-health.ts';
 import { MemberChecks } from '../../../src/frontends/consul/registrations/member-checks.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { neededFeature } from '../../../src/registry/api/needed-feature.ts';
@@ -205,7 +205,9 @@ describe('a definition', () => {
   ])('says what members do not honour: %j', async (check, output) => {
     await register(cluster, { Check: { Interval: '1s', ...check } });
     expect((await checks(cluster, 'Output'))['service:web']).toContain(output);
-    const notes = (isVisible: boolean) => checkLimitationsIn(cluster.replica(cluster.follower), () => isVisible);
+    const notes = (isVisible: boolean) => [
+      ...checkLimitations(cluster.replica(cluster.follower), () => isVisible).values(),
+    ];
     expect([notes(true), notes(false)]).toEqual([[expect.stringContaining(output)], []]);
     await put(cluster, 'agent/check/deregister/service:web');
     expect(notes(true)).toEqual([]);

@@ -240,6 +240,10 @@ export class StoredTable implements TableReader {
     this.#changes.push(value);
   }
 
+  scopes(): readonly string[] {
+    return [...this.#scopes.keys()];
+  }
+
   count(scope: string): number {
     return this.#scopes.get(scope)?.size ?? 0;
   }

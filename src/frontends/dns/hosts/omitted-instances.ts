@@ -27,7 +27,11 @@ export class OmittedInstances {
 
   /** @param isVisible Takes `namespace/service`. */
   recent(isVisible: (target: string) => boolean): string[] {
+    return this.byService().flatMap(([target, text]) => (isVisible(target) ? text : []));
+  }
+
+  byService(): (readonly [target: string, text: string])[] {
     const sinceMs = this.#clock.monotonicMs() - keptMs;
-    return [...this.#latest].flatMap(([target, { atMs, text }]) => (atMs > sinceMs && isVisible(target) ? [text] : []));
+    return [...this.#latest].flatMap(([target, { atMs, text }]) => (atMs > sinceMs ? [[target, text] as const] : []));
   }
 }

@@ -85,9 +85,9 @@ export class AccessApi {
     return (await this.#change('DeleteRole', { kind: 'delete-role', name }, caller)) !== 'absent';
   }
 
-  async listTokens(caller: Caller): Promise<readonly ListedToken[]> {
+  async listTokens(caller: Caller): Promise<readonly (ListedToken & { readonly lastUsedMs: number })[]> {
     await this.#read('ListTokens', caller);
-    return [...tokensIn(this.#table)];
+    return Array.from(tokensIn(this.#table), (token) => ({ lastUsedMs: this.#access.uses.usedMs(token.id), ...token }));
   }
 
   /** Resolves with when it expires, Unix ms; 0: never. */

@@ -1,11 +1,27 @@
 import { invalidField } from '../../../domain/errors.ts';
 import type { MembershipOperation } from '../../../core/replica/membership/cluster-admin.ts';
-import { checkHostPort, checkMemberId, checkReason } from '../../../domain/limits/field-checks.ts';
+import {
+  checkedNamespace,
+  checkHostPort,
+  checkMemberId,
+  checkReason,
+  checkService,
+} from '../../../domain/limits/field-checks.ts';
+import { serviceTarget } from '../allowed-commands.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 import type { ChangeMembershipRequest } from '../types.ts';
 
 // Parses cluster admin requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
+
+/** Returns `namespace/service`, or '' for all. */
+export function parseListProblems(bytes: Uint8Array): string {
+  const { values } = decodeRequest(tables.ListProblemsRequest, bytes);
+  const name = { namespace: checkedNamespace('namespace', values.namespace), service: values.service };
+  if (name.service === '') return '';
+  checkService('service', name.service);
+  return serviceTarget(name);
+}
 
 /** ListMembersRequest has no fields yet; only its form is checked. */
 export function parseListMembers(bytes: Uint8Array): void {

@@ -4,6 +4,7 @@ import {
   parseAddMember,
   parseBackup,
   parseListMembers,
+  parseListProblems,
   parsePromoteMember,
   parseRemoveMember,
   parseReplaceMember,
@@ -31,6 +32,12 @@ export const clusterMethods: Methods<'Cluster'> = {
       const { withActivity } = parseStatus(request);
       return { ...toStatus(cluster.status(caller)), activity: withActivity ? activity?.report(caller) : undefined };
     },
+  },
+  ListProblems: {
+    permission: { on: 'each', verb: 'read' },
+    errors: [],
+    example: { service: 'web' },
+    handle: async ({ problems }, request, caller) => problems.list(parseListProblems(request), caller),
   },
   ListMembers: {
     permission: { on: 'some', verb: 'read' },

@@ -5,6 +5,7 @@ import type { services } from '../../../gen/services.ts';
 import type { Caller, ClusterApi, RegistryApi } from '../types.ts';
 import type { Write } from './encode.ts';
 import type { Activity } from '../cluster/activity.ts';
+import type { ProblemsApi } from '../cluster/problems-api.ts';
 import type { Restorer } from '../restore/restorer.ts';
 import type { AccessApi } from '../access/access-api.ts';
 import type { ConfigApi } from '../config/config-api.ts';
@@ -20,6 +21,7 @@ export interface Apis {
   readonly cluster: ClusterApi;
   readonly access: AccessApi;
   readonly restorer: Restorer;
+  readonly problems: ProblemsApi;
   /** Default: Status reports none. */
   readonly activity?: Activity;
 }

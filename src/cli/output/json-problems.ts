@@ -1,0 +1,48 @@
+import * as z from 'zod';
+import { count, document, list, part, text } from './json-parts.ts';
+
+const severity = z.enum(['critical', 'warning', 'notice']);
+
+export const listedProblem = part('listed-problem', {
+  id: text('unique in the list; it stays the same while the kind and the cause do'),
+  kind: text('a stable name from the [reference](problems.md)'),
+  severity: severity.describe('`critical`: callers are affected, or data is at risk; `notice`: it may be intended'),
+  subject: part('problem-subject', {
+    member: text("a member's id"),
+    namespace: text('of the service'),
+    service: text('its name'),
+    version: text('of the instances'),
+    instance: text("an instance's id"),
+    host: text('of the instances'),
+    zone: text('of the instances'),
+    name: text('any other subject, such as an identity or `namespace/key`'),
+  }).describe('what all its parts have in common; the other fields are empty'),
+  title: text('for people'),
+  evidence: text('for people; may be empty'),
+  next: text('what to do about it'),
+  sinceMs: count('Unix milliseconds'),
+  endedMs: count('Unix milliseconds; 0: it is open'),
+  recurrences: count('how often it has ended and come back'),
+  services: list(z.string(), 'at most 10 of the affected services, as `namespace/service`'),
+  instances: count('affected instances, for the kinds `instances-*`'),
+});
+
+export const gaps = list(z.string(), 'what the list of problems may lack');
+
+export const serviceHealth = {
+  health: z
+    .enum(['healthy', 'unknown', ...severity.options])
+    .describe('the severity of its worst problem; `unknown`: the list of problems has gaps'),
+  problems: list(z.string(), 'the kinds of its open problems'),
+};
+
+export const problemDocuments = {
+  'rollcall.problems.v1': document('rollcall.problems.v1', {
+    problems: list(
+      listedProblem,
+      'at most 500: the open ones by severity, then those that have ended in the last 15 minutes',
+    ),
+    gaps,
+    computedMs: count('Unix milliseconds; 0: not yet'),
+  }),
+};

@@ -1,0 +1,58 @@
+import type { CallOptions } from '../types.ts';
+
+export interface ProblemsOptions extends CallOptions {
+  /** The namespace of `service`. */
+  readonly namespace?: string | undefined;
+  /** Default: everything that you may see, in all namespaces. */
+  readonly service?: string | undefined;
+}
+
+/** `critical`: callers are affected, or data is at risk. `notice`: it may be intended. */
+export type ProblemSeverity = 'critical' | 'warning' | 'notice';
+
+/** Something that is wrong with a service or a member. Its texts are for people, and may change. */
+export interface Problem {
+  /** Unique in the list. It stays the same while the kind and the cause do. */
+  readonly id: string;
+  /** A stable name from docs/reference/problems.md. */
+  readonly kind: string;
+  readonly severity: ProblemSeverity;
+  /** What all its parts have in common. The other fields are empty. */
+  readonly subject: Readonly<
+    Record<'member' | 'namespace' | 'service' | 'version' | 'instance' | 'host' | 'zone' | 'name', string>
+  >;
+  readonly title: string;
+  readonly evidence: string;
+  /** What to do. */
+  readonly next: string;
+  /** Unix ms. */
+  readonly sinceMs: number;
+  /** Unix ms; 0: it is open. */
+  readonly endedMs: number;
+  /** How often it has ended and come back. */
+  readonly recurrences: number;
+  /** At most 10 of the affected services, as `namespace/service`. */
+  readonly services: readonly string[];
+  /** The number of affected instances, for the kinds `instances-*`. */
+  readonly instances: number;
+}
+
+/** A service with an open problem. */
+export interface AffectedService {
+  readonly namespace: string;
+  readonly service: string;
+  /** Of its worst problem. */
+  readonly severity: ProblemSeverity;
+  readonly kinds: readonly string[];
+}
+
+/** Everything is healthy only if no problem is open and there are no gaps. */
+export interface ProblemsListed {
+  /** At most 500: the open ones by severity, then those that have ended in the last 15 minutes. */
+  readonly problems: readonly Problem[];
+  /** What the list may lack, in words. */
+  readonly gaps: readonly string[];
+  readonly services: readonly AffectedService[];
+  /** Unix ms; 0: not yet. */
+  readonly computedMs: number;
+}

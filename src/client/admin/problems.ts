@@ -1,0 +1,26 @@
+import { rollcall } from '../../gen/rollcall.js';
+import { checkArguments } from '../arguments.ts';
+import { fieldsOf, type SendOrder } from '../calls/answers.ts';
+import { defaultNamespace } from '../convert.ts';
+import type { ProblemSeverity, ProblemsListed, ProblemsOptions } from './problem-types.ts';
+
+const severities: Readonly<Record<number, ProblemSeverity>> = { 1: 'critical', 2: 'warning', 3: 'notice' };
+
+export async function listProblems(send: SendOrder, options: ProblemsOptions): Promise<ProblemsListed> {
+  checkArguments.problems('', options);
+  const { namespace = defaultNamespace, service = '', signal } = options;
+  const response = await send('listProblems', { namespace, service }, { write: false, signal });
+  const { AffectedService, Problem, ProblemSubject } = rollcall.v1;
+  const severityOf = ({ severity }: { readonly severity?: number | null }): ProblemSeverity =>
+    severities[severity ?? 0] ?? 'warning';
+  return {
+    problems: response.problems.map((each) => ({
+      ...fieldsOf(Problem, each),
+      severity: severityOf(each),
+      subject: fieldsOf(ProblemSubject, each.subject ?? {}),
+    })),
+    gaps: response.gaps,
+    services: response.services.map((each) => ({ ...fieldsOf(AffectedService, each), severity: severityOf(each) })),
+    computedMs: response.computedMs,
+  };
+}

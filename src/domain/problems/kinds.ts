@@ -1,0 +1,396 @@
+import { formatAge } from '../../base/text/duration.ts';
+import { formatBytes } from '../../base/text/quantities.ts';
+import { thresholds as t } from './thresholds.ts';
+
+/** The worst first, in the order of rollcall.v1.ProblemSeverity. */
+export const severities = ['critical', 'warning', 'notice'] as const;
+export type Severity = (typeof severities)[number];
+
+export interface KindDescription {
+  readonly severity: Severity;
+  /** How long the condition must last. */
+  readonly seconds: number;
+  readonly when: string;
+  /** SERVICE, ID and MEMBER stand for the subject. */
+  readonly next: string;
+  /** Who sees it, if it is not about a service. Default: anybody who may read something. */
+  readonly audience?: 'operators' | 'key';
+}
+
+const kind =
+  (severity: Severity) =>
+  (seconds: number, when: string, next: string, audience?: KindDescription['audience']): KindDescription => ({
+    severity,
+    seconds,
+    when,
+    next,
+    ...(audience && { audience }),
+  });
+const [critical, warning, notice] = [kind('critical'), kind('warning'), kind('notice')];
+
+/** An event counts for a minute, so only a repeated one lasts this long. */
+const repeated = 90;
+const recently = `within ${formatAge(t.recentMs)}`;
+const explain = 'see `rollcall explain SERVICE`';
+const drain = 'repair the instance, or take its calls away: `rollcall drain SERVICE --id ID`';
+const freeMemory = 'remove instances or keys, or raise limits.memoryBytes or the limit of the container';
+const tooManyErrors = `at least ${t.errors} calls and ${t.errorPercent} % in a minute`;
+const slower = `${t.outlierFactor} times as long, and ${t.slowerByMs} ms longer`;
+
+const cluster = {
+  'no-leader': critical(
+    5,
+    'The responding member knows no leader.',
+    'start the silent members, and let them reach the peer ports of each other',
+  ),
+  'several-clusters': critical(
+    0,
+    'A restore or recovery has left two clusters.',
+    'stop the members of one cluster: see "If both clusters run" in docs/operating/disaster.md',
+  ),
+  'states-split': critical(
+    0,
+    'No majority of the members has the same state.',
+    'keep all data directories, and see RollcallStatesSplit in docs/operating/alerts.md',
+  ),
+  'writes-limited': critical(
+    0,
+    'Too few members have disk space.',
+    'free space on the disks of the members, or enlarge them; then it accepts all writes again',
+  ),
+  'memory-limited': critical(0, 'A voter has used up its memory budget.', freeMemory),
+  'limit-near': warning(
+    0,
+    `The registry's size, or its number of leases, services, settings, locks, drains or policies, is at ${t.limitPercent} % of the limit. Critical at the limit.`,
+    'remove what is unused; see docs/operating/limits.md',
+  ),
+  'leader-changes': warning(
+    0,
+    `The leader has changed ${t.leaderChanges} times ${recently}.`,
+    'see "The leader changes often" in docs/operating/troubleshooting.md',
+  ),
+  'even-voters': warning(
+    300,
+    'The number of voters is even.',
+    'add a voter (`rollcall serve --join`), or remove one (`rollcall cluster remove`)',
+  ),
+  'membership-unfinished': warning(
+    600,
+    'A member has not finished joining or leaving.',
+    'see `rollcall cluster status`; start the member, or run `rollcall cluster remove MEMBER`',
+  ),
+  'not-joined': warning(
+    0,
+    'A member has not joined since a restore or recovery.',
+    'see "Start the other members" in docs/operating/disaster.md',
+  ),
+  'versions-differ': warning(
+    1_800,
+    'The members run different versions.',
+    'finish the upgrade, one member at a time; see how far it is: `rollcall cluster status --wide`',
+  ),
+  'configuration-differs': warning(
+    60,
+    'The members differ in a setting that callers or audits depend on.',
+    'give all members the same value in member.yaml, and restart them one at a time',
+    'operators',
+  ),
+};
+
+const members = {
+  silent: warning(
+    15,
+    'A member does not respond to the leader.',
+    'start it again, and let it reach the peer ports; if it is lost for good, see docs/operating/membership.md',
+  ),
+  'not-ready': warning(
+    30,
+    'A member waits for its cluster, or for a repair.',
+    'see "A member waits" in docs/operating/troubleshooting.md',
+  ),
+  fenced: critical(
+    0,
+    "A member's state differs from the majority's.",
+    'see "A member is fenced" in docs/operating/troubleshooting.md',
+  ),
+  behind: warning(
+    10,
+    `A member lacks over ${t.lagEntries} committed entries, or its state is over ${formatAge(t.staleMs)} old.`,
+    'see whether it catches up: `rollcall top`; if not, its log says why',
+  ),
+  'member-restarts': warning(
+    0,
+    `A member has started ${t.restarts} times ${recently}.`,
+    'read the last lines of its earlier logs, and check whether it ran out of memory',
+  ),
+  'member-stalls': warning(
+    repeated,
+    "A member's event loop stalls for half an election timeout, at least once a minute.",
+    'give the member more processor time',
+  ),
+  overloaded: warning(
+    repeated,
+    'A member rejects calls or connections at a limit, at least once a minute.',
+    'find the busiest callers with `rollcall top`; see docs/operating/limits.md',
+  ),
+  'internal-errors': warning(
+    0,
+    `A request has failed with an internal error ${recently}.`,
+    'find "internal error" in the log of the member, and report it',
+  ),
+  'disk-nearly-full': warning(
+    0,
+    `A member has less than ${formatBytes(t.diskFreeBytes)} free.`,
+    'free space on the disk of its data directory, or enlarge it',
+  ),
+  'disk-slow': warning(
+    repeated,
+    `A write to a member's disk takes over ${t.slowWriteMs} ms, at least once a minute.`,
+    'use a faster disk, or move other work off it',
+  ),
+  'disk-corrupt': warning(
+    0,
+    `A member has found corrupt data ${recently}.`,
+    'the member repairs its data; check its disk',
+  ),
+  'memory-nearly-full': warning(10, 'A member uses 85 % of its memory budget.', freeMemory),
+  'clock-skew': warning(
+    10,
+    `A member's clock is over ${formatAge(t.clockSkewMs)} from that of most members.`,
+    'synchronize the clocks: the expiry of tokens and certificates depends on them',
+  ),
+  'backup-failed': warning(
+    10,
+    "A member's last scheduled backup has failed.",
+    'check the free space and permissions of its backup.directory; it retries within 5 minutes',
+  ),
+  'backup-overdue': warning(
+    600,
+    "A member's last backup is older than twice its interval.",
+    'check whether its backup.directory hangs; meanwhile run `rollcall snapshot save`',
+  ),
+  'telemetry-lost': warning(
+    repeated,
+    'A member drops log lines, or its collector rejects spans, at least once a minute.',
+    'repair the reader of its log, or the collector at tracing.endpoint',
+  ),
+};
+
+const security = {
+  'certificate-expires': warning(
+    0,
+    "A member's certificate has under 30 days, and under a quarter of its lifetime, left. Critical once it has expired.",
+    'renew it: `rollcall certs renew`, or with your own CA',
+  ),
+  'ca-expires': warning(
+    0,
+    'The same holds for a CA that a member trusts.',
+    'replace or remove it: see "Replace the authorities" in docs/operating/tls.md',
+  ),
+  'certificate-unusable': warning(
+    15,
+    'A member cannot load its renewed certificate files.',
+    'correct the files before the member restarts; it still uses the previous ones',
+    'operators',
+  ),
+  'credential-expires': warning(
+    0,
+    `A token or client certificate that is in use has under 30 days, and under a quarter of its lifetime, left. A token is a notice in its last ${formatAge(t.tokenNoticeMs)}. Critical if it was in use when it expired.`,
+    'renew it with `rollcall token renew` or `rollcall certs renew`, and give the new one to every program that uses it',
+    'operators',
+  ),
+  'calls-denied': warning(
+    repeated,
+    'A member denies calls of one identity, at least once a minute.',
+    'give it a valid credential and a role (`rollcall role list`), or stop the program',
+    'operators',
+  ),
+  'jwt-keys-fail': warning(
+    0,
+    `A member has failed to read the keys of an issuer ${recently}.`,
+    'check auth.jwt, and that the member reaches the issuer',
+    'operators',
+  ),
+  'audit-fails': critical(
+    0,
+    'A member cannot write its audit log.',
+    'check the free space and permissions of audit.file',
+    'operators',
+  ),
+  'permissions-off': warning(
+    0,
+    'A member has TLS, but does not enforce permissions.',
+    'create roles, run `rollcall role enforce on`, and set auth.enforce; see docs/operating/access.md',
+  ),
+  'permissions-volatile': notice(
+    0,
+    'Permissions are enforced, but a loss of all data would turn them off.',
+    'set auth.enforce on each member; see docs/operating/access.md',
+    'operators',
+  ),
+  'plaintext-allowed': notice(
+    0,
+    'A member has `insecure: true`.',
+    'set up TLS, and remove `insecure`; see docs/operating/tls.md',
+    'operators',
+  ),
+  'plaintext-tokens': warning(
+    0,
+    `An agent or another client has sent a token from another machine without TLS ${recently}.`,
+    'use TLS, start agents with `rollcall agent --require-tls`, and renew the tokens',
+    'operators',
+  ),
+};
+
+const services = {
+  'service-down': critical(
+    10,
+    'A service has no callable instance, and its instances fail or have expired, or calls to it fail.',
+    explain,
+  ),
+  'service-removed': notice(
+    60,
+    `The last instance of a service was deregistered ${recently}. It was persistent, or older than ${formatAge(t.longLivedMs)}.`,
+    'if that was a mistake, see `rollcall history SERVICE` and `rollcall undo`',
+  ),
+  'mass-expiry': critical(
+    10,
+    'Over half of the instances of a service, and at least two, have lost their lease.',
+    `check that the instances run and reach the members; ${explain}`,
+  ),
+  'fail-open': warning(
+    10,
+    'Fail-open keeps missing instances of a service.',
+    `check that the instances run and reach the members; ${explain}`,
+  ),
+  'instances-down': warning(
+    10,
+    `An instance fails its check or reports that it is down, or its lease has expired ${recently} and no new instance has replaced it. Critical if that affects over half of the service.`,
+    'repair, restart or drain the instances; `rollcall history SERVICE` shows what happened',
+  ),
+  'instances-flap': warning(
+    0,
+    `An instance has failed, expired or been replaced ${t.flaps} times within ${formatAge(t.flapsWithinMs)}, without a drain.`,
+    'see `rollcall history SERVICE --id ID`; repair the instance or its check, and give each process its own id',
+  ),
+  'instances-stuck': warning(
+    0,
+    `An instance has been starting or stopping for ${formatAge(t.stuckMs)}.`,
+    'read its log, and restart or deregister it',
+  ),
+  'instance-omitted': warning(
+    0,
+    'DNS or xDS has left out a callable instance within a minute.',
+    'see "Host names" in docs/guides/dns.md, or "TLS between services" in docs/guides/xds.md',
+  ),
+  'check-limited': notice(
+    0,
+    'Members do not honour a part of a Consul check.',
+    'change the check, or run an agent on its machine; see docs/guides/consul.md',
+  ),
+};
+
+const calls = {
+  'calls-fail': warning(
+    10,
+    `A service or version fails ${tooManyErrors}. Critical from ${t.criticalErrorPercent} % on.`,
+    `${explain}, and what it depends on: \`rollcall map SERVICE\``,
+  ),
+  'calls-slow': warning(
+    20,
+    `A version takes ${slower}, than the others; or a service than it usually does. A service that usually takes over ${formatAge(t.slowMs)} is a notice.`,
+    `${explain}, and what it depends on: \`rollcall map SERVICE\``,
+  ),
+  'instances-fail-calls': warning(
+    10,
+    `An instance fails ${tooManyErrors}, and ${t.outlierFactor} times the share that its peers fail.`,
+    drain,
+  ),
+  'instances-slow': warning(
+    20,
+    `An instance takes ${slower}, than its peers, in at least ${t.timedCalls} calls of a minute.`,
+    drain,
+  ),
+  'instances-busy': warning(
+    repeated,
+    `An instance gets ${t.busyCalls} calls in a minute, and ${t.outlierFactor} times as many for its weight as its called peers.`,
+    `add instances to its zone, or check the keys and filters of its callers; ${explain}`,
+  ),
+  'xds-rejected': warning(
+    0,
+    `An xDS client has rejected a response ${recently}.`,
+    'the client keeps its old instances; see docs/guides/xds.md',
+    'operators',
+  ),
+  'dns-dropped': warning(
+    repeated,
+    'A member drops DNS queries, at least once a minute.',
+    'add the network to dns.networks, or raise dns.queriesPerSecondMax',
+    'operators',
+  ),
+};
+
+const unfinished = {
+  'route-unserved': warning(
+    30,
+    'A route gives calls to a version without a callable instance.',
+    'start that version, or change the route: `rollcall route SERVICE`',
+  ),
+  'route-overdue': warning(
+    0,
+    'A route has passed its review date.',
+    'see `rollcall route SERVICE`; set it again, or remove it',
+  ),
+  'drain-forgotten': notice(
+    0,
+    `A drain without an end is older than ${formatAge(t.drainMs)}.`,
+    'end it with `rollcall drain --undo`, or give it an end; see docs/operating/draining.md',
+    'operators',
+  ),
+  'release-forgotten': warning(
+    0,
+    `The gradual release of a setting has not changed for ${formatAge(t.releaseMs)}.`,
+    'complete it with `rollcall config promote`, or cancel it with `rollcall config abort`',
+    'key',
+  ),
+};
+
+const elsewhere = {
+  remote: warning(
+    15,
+    'A member cannot read another cluster, or the token or CA for it expires within 14 days.',
+    'this cluster keeps working; see "When something is lost" in docs/operating/several-clusters.md',
+    'operators',
+  ),
+  'fallback-active': warning(10, 'Calls to a service go to another cluster.', explain),
+  'sync-stopped': critical(
+    30,
+    'No process runs a sync.',
+    'start `rollcall sync`, or retire it with `rollcall sync remove`',
+    'key',
+  ),
+  'sync-fails': critical(30, 'A sync cannot read or write a registry.', 'see `rollcall sync status`', 'key'),
+  'sync-incomplete': notice(60, 'A sync leaves out instances, or has a warning.', 'see `rollcall sync status`', 'key'),
+};
+
+/** The chapters of docs/reference/problems.md. */
+export const kindGroups: Readonly<Record<string, Readonly<Record<string, KindDescription>>>> = {
+  'Services and instances': services,
+  Calls: calls,
+  'Unfinished work': unfinished,
+  'The cluster': cluster,
+  Members: members,
+  Security: security,
+  'Other clusters and registries': elsewhere,
+};
+
+/** The names are stable: scripts and alerts match them. */
+export const problemKinds = { ...services, ...calls, ...unfinished, ...cluster, ...members, ...security, ...elsewhere };
+export type ProblemKind = keyof typeof problemKinds;
+
+/** A newer leader may send kinds that this version lacks. */
+export function descriptionOf(name: string): KindDescription {
+  return Object.hasOwn(problemKinds, name)
+    ? problemKinds[name as ProblemKind]
+    : warning(0, '', 'see docs/reference/problems.md of the newest member', 'operators');
+}

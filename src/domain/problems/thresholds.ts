@@ -1,0 +1,36 @@
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
+
+/** When a condition is a problem. kinds.ts puts these into words. */
+export const thresholds = {
+  /** Members respond at different times, and a busy cluster commits hundreds of entries per second. */
+  lagEntries: 1_000,
+  staleMs: 5_000,
+  /** Below this, there is little time left to act before the cluster rejects writes. */
+  diskFreeBytes: 512 * 1024 * 1024,
+  slowWriteMs: 250,
+  clockSkewMs: 10_000,
+  /** The time in which restarts, changes of leader and lost instances count. */
+  recentMs: 15 * minuteMs,
+  restarts: 4,
+  leaderChanges: 4,
+  limitPercent: 90,
+  flaps: 3,
+  flapsWithinMs: 5 * minuteMs,
+  stuckMs: 10 * minuteMs,
+  /** A service that leaves earlier is probably a job. */
+  longLivedMs: 10 * minuteMs,
+  drainMs: 24 * hourMs,
+  releaseMs: hourMs,
+  tokenNoticeMs: 14 * 24 * hourMs,
+  errors: 5,
+  errorPercent: 2,
+  criticalErrorPercent: 20,
+  timedCalls: 10,
+  /** An instance or version stands out if it is this many times worse than its peers. */
+  outlierFactor: 3,
+  /** Smaller differences are usual between zones. */
+  slowerByMs: 50,
+  slowMs: 1_000,
+  busyCalls: 300,
+} as const;

@@ -1,0 +1,189 @@
+// Attributes the errors and latency of a service to instances, then to versions, and the rest to the whole service.
+import { isCallable, metaOf, specOf, weightIn } from '../../core/state-machine/codecs/view-codec.ts';
+import { type CallTally, mergeTallies, noTally, percentileUs, timedCalls } from '../../domain/latency.ts';
+import type { ProblemKind } from '../../domain/problems/kinds.ts';
+import { thresholds as t } from '../../domain/problems/thresholds.ts';
+import type { VersionTally } from '../api/traffic/map-types.ts';
+import type { ServiceTally } from '../api/traffic/recent-calls.ts';
+import { type Finding, finding, medianOf, shortName } from './finding.ts';
+import { placeOf } from './placement.ts';
+
+type Counts = Pick<CallTally, 'calls' | 'errors'>;
+type ViewOf = (id: string) => Uint8Array | undefined;
+
+/** A younger instance may be warming up, and has had less time to get calls. */
+const settledMs = 60_000;
+const percentiles = [
+  [50, 'median'],
+  [90, '90th percentile'],
+] as const;
+
+export interface CalledService {
+  readonly target: string;
+  readonly tally: ServiceTally;
+  readonly viewOf: ViewOf;
+  /** Its median in the past, if that is known. */
+  readonly usualUs: number | undefined;
+  readonly nowMs: number;
+}
+
+export function callFindings(service: CalledService): Finding[] {
+  return [
+    ...errorFindings(service),
+    ...slowFindings(service),
+    ...service.tally.versions.flatMap((each) => busyFindings(service, each)),
+  ];
+}
+
+export function failsTooOften(counts: Counts): boolean {
+  return counts.errors >= t.errors && percentOf(counts) >= t.errorPercent;
+}
+
+export function errorsText({ calls, errors }: Counts): string {
+  return `${errors} of ${calls} calls failed in the last minute`;
+}
+
+/** Undefined unless enough calls lie above it to be more than chance. */
+export function reliableUs({ latency }: CallTally, percent: number): number | undefined {
+  return timedCalls(latency) * (100 - percent) >= t.timedCalls * 50 ? percentileUs(latency, percent) : undefined;
+}
+
+function* errorFindings(service: CalledService): Generator<Finding> {
+  const { tally, target } = service;
+  if (tally.errors < t.errors) return;
+  const standsOut = (own: Counts, usualPercent: number): boolean =>
+    failsTooOften(own) && percentOf(own) >= t.outlierFactor * usualPercent;
+  const severity = percentOf(tally) >= t.criticalErrorPercent ? 'critical' : 'warning';
+  const versions: (Counts & { readonly version: string })[] = [];
+  for (const { instances, version, ...all } of tally.versions) {
+    const usual = medianOf(instances.map(percentOf)) ?? 0;
+    const outliers = instances.filter((each) => standsOut(each, usual));
+    const rest = outliers.reduce(without, all);
+    // With few calls for each instance, the median is 0 although all fail alike.
+    const certain = outliers.filter((each) => standsOut(each, percentOf(rest)));
+    for (const each of certain) {
+      const evidence = `${errorsText(each)}, and ${percentText(rest)} at its peers`;
+      yield* ofInstance('instances-fail-calls', service, each.id, { evidence, severity });
+    }
+    versions.push({ version, ...certain.reduce(without, { calls: all.calls, errors: all.errors }) });
+  }
+  const all = versions.reduce<Counts>((a, b) => ({ calls: a.calls + b.calls, errors: a.errors + b.errors }), noTally);
+  const bad = versions.filter(
+    (each) =>
+      each.version !== '' && all.calls - each.calls >= t.timedCalls && standsOut(each, percentOf(without(all, each))),
+  );
+  const rest = bad.reduce(without, all);
+  for (const each of [...bad, ...(failsTooOften(rest) ? [{ version: '', ...rest }] : [])]) {
+    const { version } = each;
+    yield finding('calls-fail', {
+      target,
+      version,
+      severity: percentOf(each) >= t.criticalErrorPercent ? 'critical' : 'warning',
+      title: `${version && `version ${version} of `}${shortName(target)} fails ${percentText(each)} of its calls`,
+      evidence: `${errorsText(each)}${version && `, and ${percentText(without(all, each))} in the other versions`}`,
+    });
+  }
+}
+
+function* slowFindings(service: CalledService): Generator<Finding> {
+  const { tally, target, usualUs } = service;
+  if ((percentileUs(tally.latency, 100) ?? 0) < t.slowerByMs * 1_000) return;
+  const versions: (CallTally & { readonly version: string })[] = [];
+  for (const all of tally.versions) {
+    const slow = slowAmong(all.instances, 'at its peers');
+    for (const [{ id }, evidence] of slow)
+      if (isSettled(service, id)) yield* ofInstance('instances-slow', service, id, { evidence });
+    const rest = slow.size === 0 ? all : all.instances.filter((each) => !slow.has(each)).reduce(mergeTallies, noTally);
+    versions.push({ version: all.version, ...rest });
+  }
+  const slow = slowAmong(versions, 'in the other versions');
+  const name = shortName(target);
+  for (const [{ version }, evidence] of slow) {
+    const who = version === '' ? `${name} without a version` : `version ${version} of ${name}`;
+    yield finding('calls-slow', { target, version, evidence, title: `${who} is slow` });
+  }
+  const us = reliableUs(versions.filter((each) => !slow.has(each)).reduce(mergeTallies, noTally), 50) ?? 0;
+  const evidence = `the median is ${durationText(us)}`;
+  if (usualUs !== undefined && isSlower(us, usualUs)) {
+    const title = `${name} has become slow`;
+    yield finding('calls-slow', {
+      target,
+      title,
+      usualUs,
+      evidence: `${evidence}, and usually ${durationText(usualUs)}`,
+    });
+  } else if (us >= t.slowMs * 1_000)
+    yield finding('calls-slow', { target, evidence, severity: 'notice', title: `${name} is slow` });
+}
+
+/** Those that are much slower than the typical one, with the evidence. */
+function slowAmong<Each extends CallTally>(all: readonly Each[], peers: string): Map<Each, string> {
+  const slow = new Map<Each, string>();
+  for (const [percent, name] of all.length < 2 ? [] : percentiles) {
+    // Where some requests are simply slower, a percentile jumps by chance. So the peers count with a higher one.
+    const at = (peersPercent: number): number | undefined =>
+      medianOf(all.flatMap((each) => (reliableUs(each, percent) && percentileUs(each.latency, peersPercent)) ?? []));
+    const highUs = at(percent === 50 ? 85 : 99);
+    for (const each of all) {
+      const us = reliableUs(each, percent);
+      if (slow.has(each) || us === undefined || highUs === undefined || !isSlower(us, highUs)) continue;
+      slow.set(each, `the ${name} is ${durationText(us)}, and at most ${durationText(highUs)} ${peers}`);
+    }
+  }
+  return slow;
+}
+
+export function isSlower(us: number, usualUs: number): boolean {
+  return us >= t.outlierFactor * usualUs && us - usualUs >= t.slowerByMs * 1_000;
+}
+
+function busyFindings(service: CalledService, { instances }: VersionTally): Finding[] {
+  const usual = medianOf(instances.map(({ calls }) => calls)) ?? 0;
+  if (!instances.some(({ calls }) => calls >= Math.max(t.busyCalls, t.outlierFactor * usual))) return [];
+  const loads = instances.flatMap(({ calls, errors, id }) => {
+    const view = service.viewOf(id);
+    const weight = view && isCallable(view) && isSettled(service, id) ? (weightIn(specOf(view)) ?? 100) : 0;
+    // Callers avoid an instance that fails, which is another problem.
+    return weight === 0 || failsTooOften({ calls, errors }) ? [] : { id, calls, load: calls / weight };
+  });
+  const usualLoad = medianOf(loads.map(({ load }) => load)) ?? 0;
+  return loads
+    .filter(({ calls, load }) => calls >= t.busyCalls && load >= t.outlierFactor * usualLoad)
+    .flatMap(({ calls, id, load }) => {
+      const evidence = `${calls} calls in the last minute, ${Math.round(load / usualLoad)} times as many for its weight`;
+      return ofInstance('instances-busy', service, id, { evidence });
+    });
+}
+
+function isSettled({ nowMs, viewOf }: CalledService, id: string): boolean {
+  const view = viewOf(id);
+  return view !== undefined && nowMs - metaOf(view).createTimeMs >= settledMs;
+}
+
+/** An instance that gets no more calls does no more harm. */
+function ofInstance(
+  kind: ProblemKind,
+  { target, viewOf }: CalledService,
+  id: string,
+  fields: Partial<Finding>,
+): Finding[] {
+  const view = viewOf(id);
+  return view !== undefined && isCallable(view) ? [finding(kind, { target, ...placeOf(view), ...fields })] : [];
+}
+
+function without(all: Counts, part: Counts): Counts {
+  return { calls: all.calls - part.calls, errors: all.errors - part.errors };
+}
+
+function percentOf({ calls, errors }: Counts): number {
+  return calls > 0 ? (100 * errors) / calls : 0;
+}
+
+function percentText(counts: Counts): string {
+  return `${Math.round(percentOf(counts) * 10) / 10}%`;
+}
+
+function durationText(us: number): string {
+  const ms = Number((us / 1_000).toPrecision(2));
+  return ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`;
+}

@@ -1,0 +1,69 @@
+import type { ServiceName } from '../../core/state-machine/interfaces.ts';
+import { problemKinds, type ProblemKind } from '../../domain/problems/kinds.ts';
+import type { Finding } from '../../gen/peer-queries.ts';
+
+export type { Finding };
+
+export const problemLimits = {
+  everyMs: 5_000,
+  /** An ended problem stays listed this long, so that one that comes and goes is a single problem. */
+  endedMs: 15 * 60_000,
+  findingsMax: 5_000,
+  findingBytesMax: 1024 * 1024,
+  /** Those that one member reports about itself. */
+  ownFindingsMax: 200,
+  /** Findings that a scan collects before the most important ones are chosen. */
+  collectedMax: 20_000,
+  listedMax: 500,
+  textLengthMax: 400,
+  trendStepMs: 10_000,
+  trendStepsMax: 90,
+} as const;
+
+const empty = {
+  ...{ member: '', target: '', instance: '', version: '', host: '', zone: '', name: '', title: '', evidence: '' },
+  ...{ reporter: '', suspectsHost: false, suspectsZone: false, suspectsVersion: false, lost: false },
+  ...{ usualUs: 0, sinceMs: 0, endedMs: 0, recurrences: 0 },
+};
+
+export function finding(kind: ProblemKind, fields: Partial<Finding>): Finding {
+  const short = (text: string = ''): string =>
+    text.slice(0, problemLimits.textLengthMax).replace(/[\ud800-\udbff]$/, '');
+  const { severity } = problemKinds[kind];
+  return { kind, severity, ...empty, ...fields, title: short(fields.title), evidence: short(fields.evidence) };
+}
+
+/** Equal for all sightings of one condition. */
+export function keyOf({ instance, kind, member, name, target, version }: Finding): string {
+  return `${kind} ${member} ${target} ${instance} ${instance === '' ? version + name : ''}`;
+}
+
+/** @param target `namespace/service`, or ''. */
+export function namesOf(target: string): ServiceName {
+  const [namespace = '', service = ''] = target.split('/');
+  return { namespace, service };
+}
+
+/** The name of a service or key in a sentence. */
+export function shortName(target: string): string {
+  return target.replace(/^default\//, '');
+}
+
+export function groupBy<Item>(
+  items: Iterable<Item>,
+  keyOfItem: (item: Item) => string,
+): Map<string, [Item, ...Item[]]> {
+  const groups = new Map<string, [Item, ...Item[]]>();
+  for (const item of items) {
+    const key = keyOfItem(item);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [item]);
+    else group.push(item);
+  }
+  return groups;
+}
+
+/** The lower one of an even number; undefined of none. */
+export function medianOf(values: readonly number[]): number | undefined {
+  return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)];
+}

@@ -1,0 +1,209 @@
+// Turns the findings that one reader may see into problems. Nothing else goes in, so a group reveals nothing else.
+import { counted, listText } from '../../base/text/quantities.ts';
+import { descriptionOf, severities } from '../../domain/problems/kinds.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
+import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
+import { type Finding, groupBy, namesOf, shortName } from './finding.ts';
+
+type Group = readonly [Finding, ...Finding[]];
+type Cause = 'host' | 'service' | 'version' | 'zone';
+
+/** For one instance, and for several. */
+const symptoms: Readonly<Record<string, readonly [string, string]>> = {
+  'instances-down': ['is down', 'are down'],
+  'instances-flap': ['flaps', 'flap'],
+  'instances-stuck': ['is stuck', 'are stuck'],
+  'instances-fail-calls': ['fails calls', 'fail calls'],
+  'instances-slow': ['is slow', 'are slow'],
+  'instances-busy': ['gets far more calls than its peers', 'get far more calls than their peers'],
+};
+const namedMax = 10;
+
+/** The open ones first, then by severity, then the newest first. */
+export function problemsOf(findings: readonly Finding[]): Problem[] {
+  const open = grouped(findings.filter(({ endedMs }) => endedMs === 0));
+  const ids = new Set(open.map(({ id }) => id));
+  const ended = grouped(findings.filter(({ endedMs }) => endedMs > 0)).filter(({ id }) => !ids.has(id));
+  const breadth = ({ services }: Problem): number => Number(services.length > 1);
+  return [
+    ...open.sort((a, b) => rank(a.severity) - rank(b.severity) || breadth(b) - breadth(a) || b.sinceMs - a.sinceMs),
+    ...ended.sort((a, b) => b.endedMs - a.endedMs),
+  ];
+}
+
+/** What the lists of services and hosts show. */
+export function summaryOf(findings: readonly Finding[]): Pick<ListProblemsResponse, 'lostHosts' | 'services'> {
+  const open = findings.filter(({ endedMs, target }) => endedMs === 0 && target !== '');
+  const lost = groupBy(
+    open.filter((each) => each.lost),
+    ({ host, zone }) => `${host} ${zone}`,
+  );
+  return {
+    services: Array.from(
+      groupBy(open, ({ target }) => target),
+      ([target, own]) => ({
+        severity: worstOf(own),
+        kinds: distinct(own, 'kind'),
+        ...namesOf(target),
+      }),
+    ),
+    lostHosts: Array.from(lost.values(), (own) => ({
+      host: own[0].host,
+      zone: own[0].zone,
+      instances: own.length,
+      sinceMs: startOf(own),
+    })),
+  };
+}
+
+function grouped(findings: readonly Finding[]): Problem[] {
+  const down = new Set(
+    findings.filter(({ kind }) => kind === 'service-down' || kind === 'mass-expiry').map(({ target }) => target),
+  );
+  return [...groupBy(findings, ({ kind }) => kind)].flatMap(([kind, own]) => {
+    if (own[0].instance === '') {
+      // Several members may report the same.
+      return Array.from(groupBy(own, ({ name, target, title }) => `${target} ${name} ${title}`).values(), plainProblem);
+    }
+    return byCause(own)
+      .filter(([cause, [{ target }]]) => kind !== 'instances-down' || cause !== 'service' || !down.has(target))
+      .map(([cause, group]) => instancesProblem(cause, group));
+  });
+}
+
+/** Each finding goes to the first cause that explains it. */
+function byCause(findings: readonly Finding[]): (readonly [Cause, Group])[] {
+  const left = new Set(findings);
+  const take = (
+    cause: Cause,
+    keyOf: (each: Finding) => string,
+    explains: (group: Group) => boolean,
+  ): (readonly [Cause, Group])[] => {
+    const groups = [...groupBy(left, keyOf).values()].filter(explains);
+    for (const each of groups.flat()) left.delete(each);
+    return groups.map((group) => [cause, group]);
+  };
+  const spans = (group: readonly Finding[], field: 'host' | 'target'): boolean => distinct(group, field).length > 1;
+  const isOfVersion = (group: Group): boolean => !spans(group, 'target') && group.every((each) => each.suspectsVersion);
+  const isOfZone = (group: Group): boolean =>
+    spans(group, 'host') && group.filter((each) => each.suspectsZone).length > 1 && !isOfVersion(group);
+  return [
+    ...take('zone', ({ zone }) => zone, isOfZone),
+    ...take(
+      'host',
+      ({ host }) => host,
+      (group) =>
+        spans(
+          group.filter((each) => each.suspectsHost),
+          'target',
+        ),
+    ),
+    ...take('version', ({ target, version }) => `${target} ${version}`, isOfVersion),
+    ...take(
+      'service',
+      ({ target }) => target,
+      () => true,
+    ),
+  ];
+}
+
+function plainProblem(group: Group): Problem {
+  const [{ evidence, kind, member, name, target, title, version }] = group;
+  const members = distinct(group, 'member');
+  const namesMember = title.startsWith(`member ${member} `);
+  const where = members.length === 0 || namesMember ? '' : `reported by ${members.join(', ')}`;
+  return {
+    ...common(group),
+    id: [kind, namesMember ? member : '', target, version, name].filter(Boolean).join(' '),
+    title,
+    evidence: [evidence, where].filter(Boolean).join('; '),
+    next: version !== '' && kind.startsWith('calls-') ? rollBack(group[0]) : nextStep(group[0]),
+  };
+}
+
+function instancesProblem(cause: Cause, group: Group): Problem {
+  const [first] = group;
+  const { host, instance, kind, target, version, zone } = first;
+  const symptom = symptoms[kind]?.[Number(group.length > 1)] ?? kind;
+  const who = group.length === 1 ? `instance ${instance}` : counted(group.length, 'instance');
+  const services = listText(distinct(group, 'target').map(shortName));
+  const place = { zone: `zone ${zone}`, host: `host ${host}`, version: `version ${version}`, service: '' }[cause];
+  const reasons = Array.from(
+    groupBy(group, ({ evidence }) => evidence),
+    ([reason, own]) => (group.length === 1 ? reason : `${listText(distinct(own, 'instance'))}: ${reason}`),
+  );
+  const steps = {
+    zone: `check the machines and the network of zone ${zone}; see \`rollcall hosts\``,
+    host: `check that machine, or take its calls away: \`rollcall drain --host ${quoteIfNeeded(host)}\``,
+    version: rollBack(first),
+    service: nextStep(first),
+  };
+  return {
+    ...common(group),
+    id: [kind, cause === 'host' || cause === 'zone' ? '' : target, place].filter(Boolean).join(' '),
+    title: `${place && `${place}: `}${who} of ${services} ${symptom}`,
+    evidence: reasons.slice(0, 2).join('; '),
+    next: steps[kind === 'instances-busy' ? 'service' : cause],
+    instances: group.length,
+  };
+}
+
+function common(group: Group): Omit<Problem, 'evidence' | 'id' | 'next' | 'title'> {
+  const [first] = group;
+  const shared = (field: TextField): string =>
+    group.every((each) => each[field] === first[field]) ? first[field] : '';
+  return {
+    kind: first.kind,
+    severity: worstOf(group),
+    subject: {
+      member: shared('member'),
+      version: shared('target') && shared('version'),
+      instance: shared('target') && shared('instance'),
+      host: shared('host'),
+      zone: shared('zone'),
+      name: shared('name'),
+      ...namesOf(shared('target')),
+    },
+    services: distinct(group, 'target').slice(0, namedMax),
+    instances: 0,
+    sinceMs: startOf(group),
+    endedMs: Math.max(...group.map(({ endedMs }) => endedMs)),
+    recurrences: Math.max(...group.map(({ recurrences }) => recurrences)),
+  };
+}
+
+function rollBack(of: Finding): string {
+  return nextStep(of, 'repair that version, or take its calls away: `rollcall drain SERVICE --version VERSION`');
+}
+
+function nextStep(
+  { instance, kind, member, target, version }: Finding,
+  text: string = descriptionOf(kind).next,
+): string {
+  const { namespace, service } = namesOf(target);
+  const values: Readonly<Record<string, string>> = {
+    SERVICE: namespace === 'default' ? service : `${service} --namespace ${namespace}`,
+    ID: quoteIfNeeded(instance),
+    VERSION: quoteIfNeeded(version),
+    MEMBER: quoteIfNeeded(member),
+  };
+  return text.replace(/\b[A-Z]+\b/g, (word) => values[word] ?? word);
+}
+
+type TextField = 'host' | 'instance' | 'kind' | 'member' | 'name' | 'target' | 'version' | 'zone';
+
+function distinct(group: readonly Finding[], field: TextField): string[] {
+  return [...new Set(group.map((each) => each[field]))].filter(Boolean).sort();
+}
+
+function startOf(group: Group): number {
+  return Math.min(...group.map(({ sinceMs }) => sinceMs));
+}
+
+function rank(severity: ProblemSeverity): number {
+  return severities.findIndex((each) => each === severity);
+}
+
+function worstOf(group: Group): ProblemSeverity {
+  return severities.find((severity) => group.some((each) => each.severity === severity)) ?? 'warning';
+}

@@ -1,0 +1,41 @@
+import type { Clock } from '../../base/clock.ts';
+import { problemKinds, type ProblemKind } from '../../domain/problems/kinds.ts';
+import { thresholds } from '../../domain/problems/thresholds.ts';
+import { type Finding, finding } from './finding.ts';
+
+const subjectsMax = 10;
+const repeatedWithinMs = 60_000;
+
+/**
+ * Events on this member that leave no state behind. One of a kind that must last counts for a minute, so it is listed
+ * only if it repeats. Any other counts for `thresholds.recentMs`.
+ */
+export class Incidents {
+  readonly #clock: Clock;
+  readonly #byKind = new Map<
+    ProblemKind,
+    Map<string, { readonly fields: Partial<Finding>; readonly untilMs: number }>
+  >();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @param name Tells the subjects of one kind apart. */
+  note(kind: ProblemKind, title: string, evidence: string, name: string = ''): void {
+    const own = this.#byKind.get(kind) ?? new Map<string, never>();
+    if (own.size >= subjectsMax && !own.has(name)) return;
+    const untilMs =
+      this.#clock.monotonicMs() + (problemKinds[kind].seconds > 0 ? repeatedWithinMs : thresholds.recentMs);
+    this.#byKind.set(kind, own).get(kind)?.set(name, { fields: { title, evidence, name }, untilMs });
+  }
+
+  *findings(): Generator<Finding> {
+    for (const [kind, own] of this.#byKind) {
+      for (const [name, { fields, untilMs }] of own) {
+        if (untilMs > this.#clock.monotonicMs()) yield finding(kind, fields);
+        else own.delete(name);
+      }
+    }
+  }
+}

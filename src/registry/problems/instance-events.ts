@@ -1,0 +1,118 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import { isCallable, isOffered, metaOf } from '../../core/state-machine/codecs/view-codec.ts';
+import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
+import { thresholds } from '../../domain/problems/thresholds.ts';
+import { serviceTarget } from '../api/allowed-commands.ts';
+import { stateOf } from '../api/registry/health-tally.ts';
+import { groupBy, problemLimits } from './finding.ts';
+import { type Place, placeOf } from './placement.ts';
+
+export interface Loss extends Place {
+  readonly createdMs: number;
+}
+
+export interface Flaps {
+  readonly instance: string;
+  /** The latest ones. */
+  readonly timesMs: readonly number[];
+  readonly how: string;
+}
+
+export type Recorded<Value> = Value & { readonly target: string; readonly atMs: number };
+
+/** A member that is further behind is replaying old changes. */
+const currentMsMax = 10_000;
+
+/** Records that are forgotten after some time. Each namespace has its own limit. */
+class Recent<Value> {
+  readonly #keptMs: number;
+  readonly #byNamespace = new Map<string, Map<string, Recorded<Value>>>();
+  #size = 0;
+
+  constructor(keptMs: number) {
+    this.#keptMs = keptMs;
+  }
+
+  /** `make` runs only if there is capacity. */
+  set(name: InstanceName, atMs: number, make: (known: Value | undefined) => Value): void {
+    const own = this.#byNamespace.get(name.namespace) ?? new Map<string, Recorded<Value>>();
+    const key = `${name.service}/${name.id}`;
+    const known = own.get(key);
+    if (known === undefined) {
+      if (own.size >= problemLimits.findingsMax || this.#size >= problemLimits.collectedMax) return;
+      this.#size += 1;
+    }
+    this.#byNamespace.set(name.namespace, own.set(key, { target: serviceTarget(name), atMs, ...make(known) }));
+  }
+
+  delete({ id, namespace, service }: InstanceName): void {
+    if (this.#byNamespace.get(namespace)?.delete(`${service}/${id}`)) this.#size -= 1;
+  }
+
+  prune(nowMs: number): void {
+    for (const [namespace, own] of this.#byNamespace) {
+      for (const [key, { atMs }] of own) if (nowMs - atMs >= this.#keptMs && own.delete(key)) this.#size -= 1;
+      if (own.size === 0) this.#byNamespace.delete(namespace);
+    }
+  }
+
+  byService(): ReadonlyMap<string, readonly Recorded<Value>[]> {
+    return groupBy(
+      [...this.#byNamespace.values()].flatMap((own) => [...own.values()]),
+      ({ target }) => target,
+    );
+  }
+}
+
+/** What has recently happened to instances. Every member records it, so that a new leader knows it too. */
+export class InstanceEvents {
+  readonly losses = new Recent<Loss>(thresholds.recentMs);
+  readonly flaps = new Recent<Flaps>(thresholds.flapsWithinMs);
+  /** One record for each service from which a long-lived instance was deregistered. */
+  readonly removals = new Recent<object>(thresholds.recentMs);
+  /** This member has seen all changes since then, Unix ms. */
+  completeSinceMs: number;
+
+  constructor(replica: Pick<Replica, 'ageMs' | 'onApplied' | 'onReplaced'>, clock: Clock) {
+    this.completeSinceMs = clock.wallMs();
+    replica.onReplaced(() => (this.completeSinceMs = clock.wallMs()));
+    replica.onApplied(({ events }) => {
+      if (events.length === 0) return;
+      const nowMs = clock.wallMs();
+      if (replica.ageMs() > currentMsMax) this.completeSinceMs = nowMs;
+      else for (const event of events) this.#record(event, nowMs);
+    });
+  }
+
+  prune(nowMs: number): void {
+    for (const each of [this.losses, this.flaps, this.removals]) each.prune(nowMs);
+  }
+
+  /** Runs for every change. */
+  #record(event: ChangeEvent, nowMs: number): void {
+    const { before, name } = event;
+    if (before === undefined) return this.losses.delete(name);
+    const { createTimeMs: createdMs, leaseId } = metaOf(before);
+    if (event.kind === 'put') {
+      if (!isCallable(before)) return;
+      if (stateOf(event.view) === 'failing') this.#flapped(name, 'it has gone down', nowMs);
+      else if (leaseId !== 0 && metaOf(event.view).leaseId !== leaseId)
+        this.#flapped(name, 'a new registration has replaced it', nowMs);
+    } else if (event.cause !== 'lease-expired') {
+      if (leaseId === 0 || nowMs - createdMs > thresholds.longLivedMs)
+        this.removals.set({ ...name, id: '' }, nowMs, () => ({}));
+    } else if (isOffered(before) || stateOf(before) === 'failing') {
+      this.losses.set(name, nowMs, () => ({ createdMs, ...placeOf(before) }));
+      if (isCallable(before)) this.#flapped(name, 'its lease has expired', nowMs);
+    }
+  }
+
+  #flapped(name: InstanceName, how: string, nowMs: number): void {
+    this.flaps.set(name, nowMs, (known) => ({
+      instance: name.id,
+      how,
+      timesMs: [...(known?.timesMs ?? []), nowMs].slice(-thresholds.flaps),
+    }));
+  }
+}

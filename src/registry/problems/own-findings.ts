@@ -1,0 +1,67 @@
+// What a member finds about itself. It needs neither a leader nor other members for this.
+import type { ReplicaStatus } from '../../core/replica/types.ts';
+import { resourceProblems } from '../../domain/problems/member-rules.ts';
+import type { Validity } from '../../domain/security/certificate-age.ts';
+import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
+import { serviceTarget } from '../api/allowed-commands.ts';
+import type { ClusterView } from '../api/traffic/cluster-view.ts';
+import { activeFallbacks } from '../api/traffic/fallback-reports.ts';
+import { type Finding, finding, shortName } from './finding.ts';
+
+export function* statusFindings(
+  status: ReplicaStatus,
+  certificate: Validity | undefined,
+  nowMs: number,
+): Generator<Finding> {
+  const { awaitedMembers, fenced, memberId, phase, splitMembers, waitingFor } = status;
+  const who = `member ${memberId}`;
+  if (fenced) {
+    yield finding('fenced', {
+      title: `${who} is fenced`,
+      evidence: 'its state differs from that of the majority, so it serves nothing',
+    });
+  } else if (waitingFor !== '')
+    yield finding('not-ready', { title: `${who} is not ready`, evidence: `it waits for ${waitingFor}` });
+  if (phase !== 'serving') return;
+  const { expiresMs = 0, validFromMs } = certificate ?? {};
+  for (const [kind, text] of resourceProblems(
+    { certificateExpiresMs: expiresMs, certificateValidFromMs: validFromMs, ...status },
+    nowMs,
+  )) {
+    const [title, ...evidence] = text.split(': ');
+    const hasExpired = kind === 'certificate-expires' && expiresMs <= nowMs;
+    yield finding(kind, {
+      title: `${who} ${title}`,
+      evidence: evidence.join(': '),
+      ...(hasExpired && { severity: 'critical' }),
+    });
+  }
+  if (splitMembers.length > 0) {
+    yield finding('several-clusters', {
+      title: `a second cluster runs on ${splitMembers.join(', ')}`,
+      evidence: 'clients get different data',
+    });
+  }
+  for (const member of awaitedMembers.filter((id) => !splitMembers.includes(id))) {
+    yield finding('not-joined', {
+      member,
+      title: `member ${member} has not joined`,
+      evidence: `the cluster was restored on ${memberId}`,
+    });
+  }
+}
+
+export function* remoteFindings(clusters: ClusterView, nowMs: number): Generator<Finding> {
+  const reports = clusters.reports();
+  for (const report of reports) {
+    const { name, problem } = report;
+    const evidence = remoteProblems(report, nowMs).join('; ');
+    const title = problem === '' ? `the access to cluster ${name} expires` : `cluster ${name} cannot be read`;
+    if (evidence !== '') yield finding('remote', { name, title, evidence });
+  }
+  for (const report of activeFallbacks(clusters, reports)) {
+    const target = serviceTarget(report);
+    const evidence = fallbackLines(report).join('; ');
+    yield finding('fallback-active', { target, evidence, title: `calls to ${shortName(target)} leave this cluster` });
+  }
+}

@@ -1,0 +1,75 @@
+import { descriptionOf } from '../../domain/problems/kinds.ts';
+import type { FindingList } from '../../gen/peer-queries.ts';
+import type { ListProblemsResponse } from '../../gen/responses.ts';
+import type { ProblemsApi } from '../api/cluster/problems-api.ts';
+import type { Caller } from '../api/types.ts';
+import type { Access } from '../auth/access.ts';
+import { type Finding, problemLimits } from './finding.ts';
+import { problemsOf, summaryOf } from './grouping.ts';
+import type { ProblemMonitor } from './monitor.ts';
+
+type View = Pick<ListProblemsResponse, 'lostHosts' | 'problems' | 'services'>;
+type Source = Pick<ProblemMonitor, 'gaps' | 'list'>;
+
+const cachedViewsMax = 16;
+
+/** The list of problems, as each caller may see it. */
+export class ProblemList implements ProblemsApi {
+  readonly #source: Source;
+  readonly #access: Access;
+  readonly #views = new WeakMap<FindingList, Map<string, View>>();
+
+  constructor(source: Source, access: Access) {
+    this.#source = source;
+    this.#access = access;
+  }
+
+  /** For the metrics, which have only counts. */
+  whole(): Pick<ListProblemsResponse, 'gaps' | 'problems'> {
+    return { gaps: this.#source.gaps, problems: this.#view(' ', () => true).problems };
+  }
+
+  list(target: string, caller: Caller): ListProblemsResponse {
+    const access = this.#access;
+    access.check('ListProblems', caller, () => (target === '' ? [] : [target]));
+    const { computedMs, members, trend, truncatedNamespaces } = this.#source.list;
+    const reader = access.enforcement === 'on' ? `${access.revision} ${caller.actor}` : '';
+    const view = this.#view(
+      `${target} ${reader}`,
+      (each) => (target === '' || each.target === target) && this.#sees(caller, each),
+    );
+    const isTruncated = truncatedNamespaces.some((namespace) =>
+      target === '' ? access.partsSeen(caller, `${namespace}/*`).length > 0 : target.startsWith(`${namespace}/`),
+    );
+    const hasMore = isTruncated || view.problems[problemLimits.listedMax]?.endedMs === 0;
+    return {
+      ...view,
+      problems: view.problems.slice(0, problemLimits.listedMax),
+      gaps: [...this.#source.gaps, ...(hasMore ? ['there are more problems than the list can hold'] : [])],
+      members,
+      trend: target === '' && access.sees(caller, '*') ? trend : [],
+      computedMs,
+    };
+  }
+
+  #view(key: string, includes: (each: Finding) => boolean): View {
+    const { list } = this.#source;
+    const views = this.#views.get(list) ?? new Map<string, View>();
+    const cached = views.get(key);
+    if (cached !== undefined) return cached;
+    const findings = list.findings.filter(includes);
+    const view = { problems: problemsOf(findings), ...summaryOf(findings) };
+    if (views.size < cachedViewsMax) this.#views.set(list, views.set(key, view));
+    return view;
+  }
+
+  #sees(caller: Caller, { kind, name, target }: Finding): boolean {
+    const access = this.#access;
+    if (target !== '' || access.enforcement !== 'on') return access.sees(caller, target);
+    const { audience } = descriptionOf(kind);
+    if (audience === 'key') return access.may(caller.actor, 'read', name, 'key');
+    return (
+      audience === undefined || access.sees(caller, '*') || (kind === 'credential-expires' && name === caller.actor)
+    );
+  }
+}

@@ -1,0 +1,183 @@
+// What is wrong with the instances of one service.
+import { formatAge } from '../../base/text/duration.ts';
+import { counted } from '../../base/text/quantities.ts';
+import {
+  metaOf,
+  specOf,
+  statusOf,
+  storedConditionOf,
+  versionAndZoneOf,
+} from '../../core/state-machine/codecs/view-codec.ts';
+import type { Registry } from '../../core/state-machine/interfaces.ts';
+import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
+import { countMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
+import { policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
+import { checkFailures, failureText } from '../../domain/instances/check-failures.ts';
+import type { CallTally } from '../../domain/latency.ts';
+import { thresholds } from '../../domain/problems/thresholds.ts';
+import { addTo, emptyTally, stateOf, type Tally } from '../api/registry/health-tally.ts';
+import { errorsText, failsTooOften } from './call-findings.ts';
+import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
+import type { Flaps, Loss, Recorded } from './instance-events.ts';
+import { placeOf, visit } from './placement.ts';
+
+export interface InspectedService {
+  readonly state: () => Registry;
+  readonly target: string;
+  readonly calls: CallTally | undefined;
+  readonly losses: readonly Recorded<Loss>[];
+  readonly flaps: readonly Recorded<Flaps>[];
+  readonly wasRemoved: boolean;
+  readonly drainedHosts: ReadonlyMap<string, unknown>;
+  readonly nowMs: number;
+}
+
+export interface Inspection {
+  readonly findings: readonly Finding[];
+  /** Time alone can give it a finding, so it needs inspecting even without a change. */
+  readonly isUnsettled: boolean;
+}
+
+const statusStarting = 1;
+/** A deployment starts the new instance at most this long before it kills the old one. */
+const overlapMs = 5 * 60_000;
+/** Instances that start this close together are peers, not replacements. */
+const sameStartMs = 60_000;
+
+export function* inspectService(service: InspectedService): Generator<void, Inspection> {
+  const { losses, nowMs, state, target } = service;
+  const shares = policyOf(state().table(policyTableName), 'route', namesOf(target))?.policy.shares ?? [];
+  const unserved = new Map(
+    shares.filter(({ percent }) => percent > 0).map(({ percent, version }) => [version, percent]),
+  );
+  const tally = emptyTally();
+  const found: Finding[] = [];
+  const startsMs: number[] = [];
+  yield* visit(state, target, (view) => {
+    const health = stateOf(view);
+    addTo(tally, health);
+    if (losses.length > 0) startsMs.push(metaOf(view).createTimeMs);
+    if (health === 'callable' || health === 'drained') {
+      if (unserved.size > 0) unserved.delete(versionAndZoneOf(specOf(view)).version);
+    } else if (found.length < problemLimits.findingsMax) {
+      found.push(...(health === 'failing' ? [failing(target, view)] : stuck(target, view, nowMs)));
+    }
+  });
+  const lost = unreplaced(service, startsMs).map(({ atMs, host, instance, version, zone }) =>
+    finding('instances-down', {
+      target,
+      instance,
+      host,
+      version,
+      zone,
+      lost: true,
+      sinceMs: atMs,
+      evidence: 'the lease has expired',
+    }),
+  );
+  const flapping = flappingOf(service);
+  const flappingIds = new Set(flapping.map(({ instance }) => instance));
+  const isMajority = tally.failing + lost.length > tally.callable;
+  const ofInstances = [...found, ...lost].map(
+    (each): Finding => (isMajority && each.kind === 'instances-down' ? { ...each, severity: 'critical' } : each),
+  );
+  const ofRoute = Array.from(tally.registered === 0 ? [] : unserved, ([version, percent]) => {
+    const title = `the route of ${shortName(target)} gives ${percent}% to version ${version}, which has no callable instance`;
+    return finding('route-unserved', { target, version, title, evidence: 'the other versions get those calls' });
+  });
+  return {
+    findings: [
+      ...ofWhole(service, tally, lost.length, ofInstances[0]?.evidence),
+      ...ofRoute,
+      ...flapping,
+      ...ofInstances.filter(({ instance }) => !flappingIds.has(instance)),
+    ],
+    isUnsettled: tally.callable + tally.drained < tally.registered,
+  };
+}
+
+function* ofWhole(
+  { calls, state, target, wasRemoved }: InspectedService,
+  tally: Tally,
+  lost: number,
+  reason: string | undefined,
+): Generator<Finding> {
+  const { callable, drained, failing: down, registered } = tally;
+  const name = shortName(target);
+  const missing = countMissing(state().table(missingTableName), namesOf(target));
+  const expired = Math.max(lost, missing);
+  const ofCalls = calls !== undefined && failsTooOften(calls) ? errorsText(calls) : undefined;
+  const counts = Object.entries({
+    failing: down,
+    expired,
+    drained,
+    'starting or stopping': registered - callable - down - drained,
+  });
+  const states = counts.flatMap(([what, count]) => (count > 0 ? `${count} ${what}` : [])).join(', ');
+  const evidence = [states || 'none is registered', down > 0 && reason, ofCalls].filter(Boolean).join('; ');
+  if (expired >= 2 && expired > registered) {
+    yield finding('mass-expiry', {
+      target,
+      evidence,
+      title: `${name} has lost ${expired} of ${expired + registered} instances to expiry`,
+    });
+  } else if (callable === 0 && (down + expired > 0 || ofCalls !== undefined)) {
+    yield finding('service-down', { target, evidence, title: `${name} has no healthy instance` });
+  } else if (registered === 0 && wasRemoved) {
+    yield finding('service-removed', { target, evidence, title: `the last instance of ${name} was deregistered` });
+  }
+  if (missing > 0) {
+    const title = `fail-open keeps ${counted(missing, 'missing instance')} of ${name}`;
+    yield finding('fail-open', { target, title, evidence: 'callers lose them an hour after their leases expired' });
+  }
+}
+
+function failing(target: string, view: Uint8Array): Finding {
+  const { failingSinceMs = 0, failure = 0 } = storedConditionOf(view) ?? {};
+  const evidence = failure === 0 ? 'reported as down' : `the check fails: ${failureText(checkFailures[failure - 1])}`;
+  return finding('instances-down', { target, evidence, sinceMs: failingSinceMs, ...placeOf(view) });
+}
+
+function stuck(target: string, view: Uint8Array, nowMs: number): Finding[] {
+  const sinceMs = metaOf(view).modifyTimeMs;
+  if (nowMs - sinceMs < thresholds.stuckMs) return [];
+  const evidence = `the status is still ${statusOf(specOf(view)) === statusStarting ? 'starting' : 'draining'}`;
+  return [finding('instances-stuck', { target, evidence, sinceMs, ...placeOf(view) })];
+}
+
+/** Each new instance makes up for one lost instance. A drain declares a loss as planned. */
+function unreplaced({ drainedHosts, losses, state, target }: InspectedService, startsMs: number[]): Recorded<Loss>[] {
+  if (losses.length === 0) return [];
+  const { namespace, service } = namesOf(target);
+  const drains = new Set(
+    Array.from(
+      drainsOf(state().table(drainTableName), namespace, service),
+      ({ selector }) => `${selector.kind} ${selector.value}`,
+    ),
+  );
+  const isDrained = ({ host, instance, version, zone }: Loss): boolean =>
+    drainedHosts.has(host) ||
+    ['all ', `id ${instance}`, `host ${host}`, `version ${version}`, `zone ${zone}`].some((key) => drains.has(key));
+  const fromMs = ({ atMs, createdMs }: Recorded<Loss>): number =>
+    Math.min(atMs, Math.max(createdMs + sameStartMs, atMs - overlapMs));
+  startsMs.sort((a, b) => a - b);
+  return losses
+    .filter((each) => !isDrained(each) && state().view(namespace, service, each.instance) === undefined)
+    .sort((a, b) => fromMs(b) - fromMs(a))
+    .filter((each) => (startsMs.at(-1) ?? 0) < fromMs(each) || startsMs.pop() === undefined);
+}
+
+function flappingOf({ flaps, losses, nowMs, state, target }: InspectedService): Finding[] {
+  const { namespace, service } = namesOf(target);
+  const lost = new Map(
+    losses.map(({ host, instance, version, zone }) => [instance, { host, instance, version, zone }]),
+  );
+  return flaps.flatMap(({ how, instance, timesMs }) => {
+    const [sinceMs = 0] = timesMs;
+    if (timesMs.length < thresholds.flaps || nowMs - sinceMs > thresholds.flapsWithinMs) return [];
+    const view = state().view(namespace, service, instance);
+    const place = view === undefined ? lost.get(instance) : stateOf(view) !== 'drained' && placeOf(view);
+    const evidence = `${how} ${thresholds.flaps} times or more in ${formatAge(thresholds.flapsWithinMs)}`;
+    return place ? finding('instances-flap', { target, evidence, sinceMs, ...place }) : [];
+  });
+}

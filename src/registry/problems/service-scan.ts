@@ -1,0 +1,124 @@
+import type { Replica } from '../../core/replica/types.ts';
+import type { Registry } from '../../core/state-machine/interfaces.ts';
+import { drainTableName, hostDrains } from '../../core/state-machine/tables/drain-table.ts';
+import { missingTableName, servicesWithMissing } from '../../core/state-machine/tables/missing-table.ts';
+import { walkServices } from '../../core/state-machine/walk-state.ts';
+import { serviceTarget } from '../api/allowed-commands.ts';
+import type { ClusterCalls } from '../api/traffic/recent-calls.ts';
+import { callFindings, failsTooOften } from './call-findings.ts';
+import { type Finding, namesOf, problemLimits } from './finding.ts';
+import type { InstanceEvents } from './instance-events.ts';
+import { pageMax, withSuspects } from './placement.ts';
+import { inspectService } from './service-findings.ts';
+import { UsualLatency } from './usual-latency.ts';
+
+export interface Scanned {
+  readonly findings: readonly Finding[];
+  /** Namespaces that have more findings than were collected. */
+  readonly truncated: ReadonlySet<string>;
+}
+
+/** Finds the problems of all services. It keeps nothing of a healthy service, and reads it only after a change. */
+export class ServiceScan {
+  readonly #state: () => Registry;
+  readonly #events: InstanceEvents;
+  readonly #usual = new UsualLatency();
+  /** Services that are inspected again without a change. */
+  #open = new Set<string>();
+  #scannedTo = -1;
+
+  constructor(replica: Pick<Replica, 'onReplaced' | 'state'>, events: InstanceEvents) {
+    this.#state = () => replica.state;
+    this.#events = events;
+    replica.onReplaced(() => (this.#scannedTo = -1));
+  }
+
+  *run(calls: ClusterCalls['services'], listed: readonly Finding[], nowMs: number): Generator<void, Scanned> {
+    const state = this.#state;
+    const [losses, flaps, removals] = [
+      this.#events.losses.byService(),
+      this.#events.flaps.byService(),
+      this.#events.removals.byService(),
+    ];
+    const missing = servicesWithMissing(state().table(missingTableName), problemLimits.findingsMax).map(serviceTarget);
+    const failing = [...calls].flatMap(([target, tally]) => (failsTooOften(tally) ? target : []));
+    const emptied = [...removals.keys()].filter((target) => isEmpty(state(), target));
+    const due = new Set([...this.#open, ...losses.keys(), ...emptied, ...missing, ...failing]);
+    const drainedHosts = hostDrains(state().table(drainTableName));
+    const { revision } = state().position;
+    const collected = new Collected();
+    const open = new Set<string>();
+    this.#usual.learn(calls, listed, nowMs);
+    for (const [target, isChanged] of this.#targets(new Set([...due, ...calls.keys()]))) {
+      yield;
+      const tally = calls.get(target);
+      const isDue = isChanged || due.has(target);
+      if ((!isDue && tally === undefined) || !collected.accepts(target)) continue;
+      const recent = {
+        losses: losses.get(target) ?? [],
+        flaps: flaps.get(target) ?? [],
+        wasRemoved: removals.has(target),
+      };
+      const own = isDue
+        ? yield* inspectService({ state, target, calls: tally, drainedHosts, nowMs, ...recent })
+        : undefined;
+      const found = [...(own?.findings ?? [])];
+      if (open.size < problemLimits.collectedMax && (own?.isUnsettled || found.length > 0)) open.add(target);
+      if (tally !== undefined && !found.some(({ kind }) => kind === 'service-down' || kind === 'mass-expiry')) {
+        const { namespace, service } = namesOf(target);
+        const viewOf = (id: string): Uint8Array | undefined => state().view(namespace, service, id);
+        found.push(...callFindings({ target, tally, viewOf, nowMs, usualUs: this.#usual.of(target) }));
+      }
+      collected.add(found.filter(({ instance }) => instance === ''));
+      collected.add(
+        yield* withSuspects(
+          state,
+          target,
+          found.filter(({ instance }) => instance !== ''),
+        ),
+      );
+    }
+    this.#open = open;
+    this.#scannedTo = collected.truncated.size === 0 && open.size < problemLimits.collectedMax ? revision : -1;
+    return collected;
+  }
+
+  /** Each of these services and of the changed ones, once, and whether it has changed. Others may be among them. */
+  *#targets(wanted: Set<string>): Generator<readonly [string, boolean]> {
+    const since = this.#scannedTo;
+    for (const summary of since === this.#state().position.revision ? [] : walkServices(this.#state, pageMax)) {
+      const target = serviceTarget(summary);
+      wanted.delete(target);
+      yield [target, summary.modifyRevision > since];
+    }
+    for (const target of wanted) yield [target, false];
+  }
+}
+
+function isEmpty(state: Registry, target: string): boolean {
+  const { namespace, service } = namesOf(target);
+  return state.services(namespace, service, '', 1).services[0]?.service !== service;
+}
+
+class Collected implements Scanned {
+  readonly findings: Finding[] = [];
+  readonly truncated = new Set<string>();
+  readonly #counts = new Map<string, number>();
+
+  accepts(target: string): boolean {
+    const { namespace } = namesOf(target);
+    const { collectedMax, findingsMax } = problemLimits;
+    if (this.findings.length < collectedMax && (this.#counts.get(namespace) ?? 0) < findingsMax) return true;
+    this.truncated.add(namespace);
+    return false;
+  }
+
+  add(findings: readonly Finding[]): void {
+    for (const each of findings) {
+      if (!this.accepts(each.target)) return;
+      const { namespace } = namesOf(each.target);
+      this.#counts.set(namespace, (this.#counts.get(namespace) ?? 0) + 1);
+      this.findings.push(each);
+    }
+  }
+}

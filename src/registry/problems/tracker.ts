@@ -1,0 +1,82 @@
+import { descriptionOf } from '../../domain/problems/kinds.ts';
+import { type Finding, groupBy, keyOf, namesOf, problemLimits } from './finding.ts';
+
+/** Follows findings from their first sighting until some time after their end. */
+export class Tracker {
+  /** When each finding that is not listed yet was first seen. */
+  #pending = new Map<string, number>();
+
+  /**
+   * @param listed The previous result, which may be that of another member.
+   * @param isKnown Whether a finding would be in `found` if it still held.
+   */
+  next(
+    listed: readonly Finding[],
+    found: readonly Finding[],
+    isKnown: (open: Finding) => boolean,
+    nowMs: number,
+  ): Finding[] {
+    const all = new Map<string, Finding>();
+    for (const each of listed) {
+      if (each.endedMs === 0 || nowMs - each.endedMs < problemLimits.endedMs) all.set(keyOf(each), each);
+    }
+    const current = new Map(found.map((each) => [keyOf(each), each]));
+    for (const [key, each] of all) {
+      if (each.endedMs === 0 && !current.has(key) && isKnown(each)) all.set(key, { ...each, endedMs: nowMs });
+    }
+    const pending = new Map<string, number>();
+    for (const [key, each] of current) {
+      const known = all.get(key);
+      const seenMs = this.#pending.get(key) ?? nowMs;
+      if (known?.endedMs !== 0 && nowMs - seenMs < descriptionOf(each.kind).seconds * 1_000) pending.set(key, seenMs);
+      else if (known === undefined) all.set(key, { ...each, sinceMs: each.sinceMs || seenMs });
+      else
+        all.set(key, { ...each, sinceMs: known.sinceMs, recurrences: known.recurrences + Number(known.endedMs > 0) });
+    }
+    this.#pending = pending;
+    return [...all.values()];
+  }
+
+  /** Another member has taken over, so the sightings here have a gap. */
+  reset(): void {
+    this.#pending.clear();
+  }
+}
+
+/** Numbers, tags and length prefixes. */
+const overheadBytes = 80;
+
+/** Keeps what fits the limits. Namespaces take turns, so that one cannot crowd out the others. */
+export function mostImportant(all: readonly Finding[], countMax: number): Finding[] {
+  const detail = ({ instance, severity }: Finding): number =>
+    severity === 'notice' ? 3 : instance !== '' ? 2 : Number(severity !== 'critical');
+  const byNamespace = groupBy(
+    all.toSorted((a, b) => detail(a) - detail(b)),
+    ({ endedMs, target }) => `${endedMs > 0} ${namesOf(target).namespace}`,
+  );
+  let bytes = 0;
+  const fits = ({
+    evidence,
+    host,
+    instance,
+    kind,
+    member,
+    name,
+    reporter,
+    target,
+    title,
+    version,
+    zone,
+  }: Finding): boolean => {
+    bytes +=
+      overheadBytes +
+      Buffer.byteLength(evidence + host + instance + kind + member + name + reporter + target + title + version + zone);
+    return bytes <= problemLimits.findingBytesMax;
+  };
+  return [...byNamespace.values()]
+    .flatMap((own) => own.map((each, i) => ({ each, turn: each.endedMs > 0 ? all.length + i : i })))
+    .sort((a, b) => a.turn - b.turn)
+    .slice(0, countMax)
+    .map(({ each }) => each)
+    .filter(fits);
+}

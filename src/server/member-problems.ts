@@ -1,0 +1,100 @@
+import type { Clock } from '../base/clock.ts';
+import type { Replica } from '../core/replica/types.ts';
+import { thresholds } from '../domain/problems/thresholds.ts';
+import { checkLimitations } from '../frontends/consul/consul-health.ts';
+import type { OmittedInstances } from '../frontends/dns/hosts/omitted-instances.ts';
+import { type Finding, finding, shortName } from '../registry/problems/finding.ts';
+import { Incidents } from '../registry/problems/incidents.ts';
+import { type OwnFacts, ProblemMonitor } from '../registry/problems/monitor.ts';
+import { remoteFindings, statusFindings } from '../registry/problems/own-findings.ts';
+import type { MemberServices, MemberServicesOptions } from './member-services.ts';
+
+export interface MemberProblemsOptions extends Pick<MemberServicesOptions, 'tls' | 'version'> {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly stateBytesMax: number;
+  readonly services: MemberServices;
+  readonly omitted: Pick<OmittedInstances, 'byService'>;
+  /** What the process around the member knows. Default: nothing. */
+  readonly processFacts?: (() => OwnFacts) | undefined;
+  readonly onError: (error: unknown) => void;
+}
+
+const noFacts: OwnFacts = { findings: [], settings: [], lastBackupMs: 0, backupEveryMs: 0 };
+
+/** Connects the parts of a member to its monitor. */
+export function problemMonitor(options: MemberProblemsOptions): ProblemMonitor {
+  const { clock, replica, services, tls } = options;
+  const overloads = overloadsOf(options);
+  const ownFacts = (): OwnFacts => {
+    const [facts, status, nowMs] = [options.processFacts?.() ?? noFacts, replica.status(), clock.wallMs()];
+    const whileServing =
+      status.phase === 'serving'
+        ? [...permissionFindings(options), ...remoteFindings(services.clusters, nowMs), ...frontEndFindings(options)]
+        : [];
+    return {
+      ...facts,
+      findings: [...statusFindings(status, tls?.validity(), nowMs), ...facts.findings, ...overloads(), ...whileServing],
+    };
+  };
+  return new ProblemMonitor({
+    ...options,
+    ownFacts,
+    uses: services.access.rules.uses,
+    calls: () => services.traffic.recentCalls.ofAllServices(),
+  });
+}
+
+function overloadsOf({ clock, services }: MemberProblemsOptions): () => Iterable<Finding> {
+  const incidents = new Incidents(clock);
+  const seen = new Map<string, number>();
+  return () => {
+    for (const [name, { limit, rejections }] of services.quotas.all) {
+      // The quotas of call figures reject no caller, and appear as a gap.
+      if (rejections === (seen.get(name) ?? 0) || name.startsWith('call_')) continue;
+      seen.set(name, rejections);
+      incidents.note('overloaded', `clients are rejected at the limit of ${name}`, `the limit is ${limit}`, name);
+    }
+    return incidents.findings();
+  };
+}
+
+function* permissionFindings({ clock, services, tls }: MemberProblemsOptions): Generator<Finding> {
+  const { administrators, alwaysEnforces, enforcement, uses } = services.access.rules;
+  if (tls !== undefined && enforcement !== 'on') {
+    yield finding('permissions-off', {
+      title: 'permissions are not enforced',
+      evidence: 'every client may change every service and setting',
+    });
+  }
+  if (enforcement === 'on' && !alwaysEnforces && !administrators.has('anonymous')) {
+    yield finding('permissions-volatile', {
+      title: 'a loss of all data would turn permissions off',
+      evidence: 'auth.enforce is not set',
+    });
+  }
+  const remote = tls === undefined ? uses.lastRemoteToken : undefined;
+  if (remote !== undefined && clock.wallMs() - remote.usedMs < thresholds.recentMs) {
+    yield finding('plaintext-tokens', {
+      title: 'tokens cross the network without TLS',
+      evidence: `${remote.actor} came from ${remote.address}`,
+    });
+  }
+}
+
+function* frontEndFindings({ omitted, replica }: MemberProblemsOptions): Generator<Finding> {
+  for (const [target, evidence] of omitted.byService()) {
+    yield finding('instance-omitted', {
+      target,
+      evidence,
+      title: `DNS or xDS callers do not get all instances of ${shortName(target)}`,
+    });
+  }
+  for (const [target, evidence] of checkLimitations(replica, () => true, 100)) {
+    yield finding('check-limited', {
+      target,
+      evidence,
+      title: `members do not fully honour a check of ${shortName(target)}`,
+    });
+  }
+}
