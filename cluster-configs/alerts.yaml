@@ -106,6 +106,20 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $value }} expired instances have not registered again. Fail-open keeps them for an hour at most." }
 
+  # By the members' list of problems. It overlaps with the other groups, which also work while members are down.
+  - name: rollcall-problems
+    rules:
+      - alert: RollcallCriticalProblem
+        expr: max by (job, kind) (rollcall_problems{severity="critical"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Rollcall lists a critical problem of the kind {{ $labels.kind }}. Run rollcall problems." }
+      - alert: RollcallProblem
+        expr: max by (job, kind) (rollcall_problems{severity="warning"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "Rollcall lists a problem of the kind {{ $labels.kind }}. Run rollcall problems." }
+
   # By the metrics of services. Each expression takes the median of the members: one that is cut off reports what it knew.
   - name: rollcall-services
     rules:

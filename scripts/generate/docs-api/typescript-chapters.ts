@@ -50,6 +50,7 @@ export const chapters: readonly Chapter[] = [
     guide: 'guides/routes.md',
     entries: 'client.drain client.undrain client.listDrains client.listWatchers client.setPolicy client.listPolicies',
   },
+  { title: 'Problems', guide: 'operating/problems.md', entries: 'client.problems' },
   { title: 'Permissions', guide: 'operating/access.md', entries: 'AccessOrders' },
   { title: 'Members', guide: 'operating/membership.md', entries: 'client.status client.statusOf ClusterOrders' },
 ];

@@ -169,6 +169,13 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
   ],
   ['most leases of a service expire', { [`rollcall_mass_expiry_services{${a}}`]: '1x60' }, ['RollcallMassExpiry']],
   ['instances stay missing', { [`rollcall_missing_instances{${a}}`]: '3x60' }, ['RollcallInstancesMissing']],
+  [
+    'a critical problem is open',
+    { [`rollcall_problems{${a},severity="critical"}`]: '1x60' },
+    ['RollcallCriticalProblem'],
+  ],
+  ['a warning is open', { [`rollcall_problems{${a},severity="warning"}`]: '1x60' }, ['RollcallProblem']],
+  ['a notice is open', { [`rollcall_problems{${a},severity="notice"}`]: '1x60' }, []],
   ['half of a service can be called', web('abc', 4, 2), []],
   ['less of a service can be called', web('abc', 4, 1), ['RollcallServiceHalfCallable']],
   ['a service has no instance any more', web('abc', 0, 0), ['RollcallServiceNotCallable']],
