@@ -21,6 +21,9 @@ export const peerQueryTopics = [
   'memory',
   // From here on, the bodies are messages of queries.proto.
   'map-edges',
+  'recent-calls',
+  'member-facts',
+  'findings',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];
