@@ -58,18 +58,20 @@ function twoMembers(featureLevel = 10) {
         return response;
       },
     };
+    const uncached = () => new RecentCalls(replica as unknown as Replica, window, clock);
     const report = (sent: Report, user = 'shop'): void => window.add(parsed(sent).digests, user);
     return {
       report,
       call: (calls: readonly Call[], user?: string) => report(detailedDigests([metered('pay', calls)]), user),
       /** Versions, instances and outliers. */
       used: () => Array.from(quotas.all.values(), ({ used }) => used),
-      recent: new RecentCalls(replica as unknown as Replica, window),
+      recent: uncached(),
+      uncached,
     };
   };
   const [a, b] = [member('a'), member('b')];
   const pay = async () => must(await a.recent.ofService('default/pay'), 'figures');
-  return { a, b, clock, handlers, pay, all: async () => must(await a.recent.ofAllServices(), 'calls') };
+  return { a, b, clock, handlers, pay, all: async () => must(await a.uncached().ofAllServices(), 'calls') };
 }
 
 it('adds up calls exactly, however they are split over reports, steps and members', async () => {
@@ -126,6 +128,17 @@ it('forgets calls after a minute, and frees their memory', async () => {
   expect(await pay()).toMatchObject({ total: { calls: 1, errors: 0 }, instances: [{ id: 'new' }] });
   clock.advance(1_000 * stepMs);
   expect([(await all()).services.size, a.used()]).toEqual([0, [0, 0, 0]]);
+});
+
+it('caches the merge of all services for a time that grows with their instances', async () => {
+  const { a, clock } = twoMembers();
+  a.call(times(100, (i) => ({ id: `i${i}` })));
+  const first = await a.recent.ofAllServices();
+  a.call([{ id: 'later' }]);
+  clock.advance(199);
+  expect(await a.recent.ofAllServices()).toBe(first);
+  clock.advance(1);
+  expect((await a.recent.ofAllServices())?.services.get('default/pay')?.calls).toBe(101);
 });
 
 const outliers = [

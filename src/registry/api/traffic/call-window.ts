@@ -4,7 +4,7 @@ import type { Holding, Quotas, SharedQuota } from '../../../domain/limits/shared
 import type { CallDigest, InstanceTally, VersionTallies } from './map-types.ts';
 import { prominence } from './prominent-calls.ts';
 
-/** A version or an instance takes about 2 KiB. */
+/** A version or an instance takes about 2.5 KiB. */
 export const callWindowLimits = {
   stepMs: 20_000,
   /** The last step has only begun, so the window is 40 to 60 s long. */

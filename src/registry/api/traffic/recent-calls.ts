@@ -1,3 +1,4 @@
+import type { Clock } from '../../../base/clock.ts';
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
@@ -33,7 +34,10 @@ export interface ClusterCalls {
 /** Of the response about one service. */
 export const recentStatsLimits = { versionsMax: 100, instancesMax: 1_000 } as const;
 
-const { versionsMax } = callWindowLimits;
+/** A merge takes time for each instance, so large fleets get fewer merges. */
+const cacheMsPerInstance = 2;
+
+const { stepMs, versionsMax } = callWindowLimits;
 const instancesMax = callWindowLimits.instancesMax + callWindowLimits.outliersMax;
 const max = { versions: versionsMax, instances: instancesMax, counts: latencyBuckets };
 
@@ -54,8 +58,11 @@ export const recentCallsMessages: PeerQuery<wire.RecentCallsRequest, wire.Recent
  */
 export class RecentCalls {
   readonly #replica: Replica;
+  readonly #clock: Clock;
+  #cached: { readonly calls: ClusterCalls; readonly untilMs: number } | undefined;
 
-  constructor(replica: Replica, window: Pick<CallWindow, 'read'>) {
+  constructor(replica: Replica, window: Pick<CallWindow, 'read'>, clock: Clock) {
+    this.#clock = clock;
     this.#replica = replica;
     replica.onQuery('recent-calls', async (_from, bytes) => {
       const query = recentCallsMessages.query.decode(bytes);
@@ -63,8 +70,10 @@ export class RecentCalls {
     });
   }
 
-  /** Every service, with its versions and their instances. */
+  /** Every service, with its versions and their instances. The result is cached: 2 s for 1,000 instances, at most 20 s. */
   async ofAllServices(): Promise<ClusterCalls | undefined> {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#cached !== undefined && nowMs < this.#cached.untilMs) return this.#cached.calls;
     const found = await this.#read({ name: '', versionsMax, instancesMax });
     if (found === undefined) return undefined;
     const services = new Map<string, CallTally & { readonly versions: VersionTally[] }>();
@@ -74,7 +83,10 @@ export class RecentCalls {
       versions.push(version);
       services.set(version.target, { versions, ...mergeTallies(known ?? noTally, version) });
     }
-    return { services, silentMembers: found.silentMembers, truncated: found.truncated };
+    const calls = { services, silentMembers: found.silentMembers, truncated: found.truncated };
+    const count = found.versions.reduce((sum, { instances }) => sum + instances.length, 0);
+    this.#cached = { calls, untilMs: nowMs + Math.min(count * cacheMsPerInstance, stepMs) };
+    return calls;
   }
 
   /** The versions of every service, without instances. */
@@ -120,7 +132,10 @@ function merged(rows: readonly wire.PeerVersionCalls[]): VersionTally[] {
     const key = `${target} ${version}`;
     const known = versions.get(key);
     const byId = known?.byId ?? new Map<string, InstanceTally>();
-    for (const each of instances) byId.set(each.id, { id: each.id, ...added(byId.get(each.id), each) });
+    for (const each of instances) {
+      const { calls, errors, latency } = added(byId.get(each.id), each);
+      byId.set(each.id, { id: each.id, calls, errors, latency });
+    }
     versions.set(key, { target, version, byId, ...added(known, row) });
   }
   return Array.from(versions.values(), ({ byId, ...rest }) => ({ instances: [...byId.values()], ...rest }));
