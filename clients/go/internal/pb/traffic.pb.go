@@ -3229,6 +3229,7 @@ type CallDigest struct {
 	TotalUs       uint64                 `protobuf:"varint,5,opt,name=total_us,json=totalUs,proto3" json:"total_us,omitempty"`
 	SlowestUs     uint64                 `protobuf:"varint,6,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
 	Version       string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
+	Latency       *LatencyBuckets        `protobuf:"bytes,8,opt,name=latency,proto3" json:"latency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3312,19 +3313,155 @@ func (x *CallDigest) GetVersion() string {
 	return ""
 }
 
+func (x *CallDigest) GetLatency() *LatencyBuckets {
+	if x != nil {
+		return x.Latency
+	}
+	return nil
+}
+
+type LatencyBuckets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Counts        []uint32               `protobuf:"varint,2,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LatencyBuckets) Reset() {
+	*x = LatencyBuckets{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LatencyBuckets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LatencyBuckets) ProtoMessage() {}
+
+func (x *LatencyBuckets) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LatencyBuckets.ProtoReflect.Descriptor instead.
+func (*LatencyBuckets) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *LatencyBuckets) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *LatencyBuckets) GetCounts() []uint32 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+type InstanceDigest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        uint32                 `protobuf:"varint,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Calls         uint32                 `protobuf:"varint,3,opt,name=calls,proto3" json:"calls,omitempty"`
+	Errors        uint32                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"`
+	Latency       *LatencyBuckets        `protobuf:"bytes,5,opt,name=latency,proto3" json:"latency,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InstanceDigest) Reset() {
+	*x = InstanceDigest{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InstanceDigest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InstanceDigest) ProtoMessage() {}
+
+func (x *InstanceDigest) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InstanceDigest.ProtoReflect.Descriptor instead.
+func (*InstanceDigest) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *InstanceDigest) GetDigest() uint32 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *InstanceDigest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *InstanceDigest) GetCalls() uint32 {
+	if x != nil {
+		return x.Calls
+	}
+	return 0
+}
+
+func (x *InstanceDigest) GetErrors() uint32 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *InstanceDigest) GetLatency() *LatencyBuckets {
+	if x != nil {
+		return x.Latency
+	}
+	return nil
+}
+
 type ReportCallsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	IntervalMs    uint64                 `protobuf:"varint,3,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
 	Digests       []*CallDigest          `protobuf:"bytes,4,rep,name=digests,proto3" json:"digests,omitempty"`
+	Instances     []*InstanceDigest      `protobuf:"bytes,5,rep,name=instances,proto3" json:"instances,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportCallsRequest) Reset() {
 	*x = ReportCallsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3336,7 +3473,7 @@ func (x *ReportCallsRequest) String() string {
 func (*ReportCallsRequest) ProtoMessage() {}
 
 func (x *ReportCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3349,7 +3486,7 @@ func (x *ReportCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportCallsRequest.ProtoReflect.Descriptor instead.
 func (*ReportCallsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{42}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReportCallsRequest) GetNamespace() string {
@@ -3380,6 +3517,13 @@ func (x *ReportCallsRequest) GetDigests() []*CallDigest {
 	return nil
 }
 
+func (x *ReportCallsRequest) GetInstances() []*InstanceDigest {
+	if x != nil {
+		return x.Instances
+	}
+	return nil
+}
+
 type ReportCallsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NextMs        uint64                 `protobuf:"varint,1,opt,name=next_ms,json=nextMs,proto3" json:"next_ms,omitempty"`
@@ -3389,7 +3533,7 @@ type ReportCallsResponse struct {
 
 func (x *ReportCallsResponse) Reset() {
 	*x = ReportCallsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3545,7 @@ func (x *ReportCallsResponse) String() string {
 func (*ReportCallsResponse) ProtoMessage() {}
 
 func (x *ReportCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3558,7 @@ func (x *ReportCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportCallsResponse.ProtoReflect.Descriptor instead.
 func (*ReportCallsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{43}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReportCallsResponse) GetNextMs() uint64 {
@@ -3435,7 +3579,7 @@ type GetMapRequest struct {
 
 func (x *GetMapRequest) Reset() {
 	*x = GetMapRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3447,7 +3591,7 @@ func (x *GetMapRequest) String() string {
 func (*GetMapRequest) ProtoMessage() {}
 
 func (x *GetMapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3460,7 +3604,7 @@ func (x *GetMapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMapRequest.ProtoReflect.Descriptor instead.
 func (*GetMapRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{44}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetMapRequest) GetNamespace() string {
@@ -3502,7 +3646,7 @@ type MapArrow struct {
 
 func (x *MapArrow) Reset() {
 	*x = MapArrow{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3658,7 @@ func (x *MapArrow) String() string {
 func (*MapArrow) ProtoMessage() {}
 
 func (x *MapArrow) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3671,7 @@ func (x *MapArrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapArrow.ProtoReflect.Descriptor instead.
 func (*MapArrow) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{45}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MapArrow) GetCaller() string {
@@ -3613,7 +3757,7 @@ type VersionFigures struct {
 
 func (x *VersionFigures) Reset() {
 	*x = VersionFigures{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3625,7 +3769,7 @@ func (x *VersionFigures) String() string {
 func (*VersionFigures) ProtoMessage() {}
 
 func (x *VersionFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3638,7 +3782,7 @@ func (x *VersionFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionFigures.ProtoReflect.Descriptor instead.
 func (*VersionFigures) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{46}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VersionFigures) GetVersion() string {
@@ -3688,7 +3832,7 @@ type GetMapResponse struct {
 
 func (x *GetMapResponse) Reset() {
 	*x = GetMapResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3700,7 +3844,7 @@ func (x *GetMapResponse) String() string {
 func (*GetMapResponse) ProtoMessage() {}
 
 func (x *GetMapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3713,7 +3857,7 @@ func (x *GetMapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMapResponse.ProtoReflect.Descriptor instead.
 func (*GetMapResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{47}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetMapResponse) GetHeader() *ResponseHeader {
@@ -3755,7 +3899,7 @@ type GetCallStatsRequest struct {
 
 func (x *GetCallStatsRequest) Reset() {
 	*x = GetCallStatsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3767,7 +3911,7 @@ func (x *GetCallStatsRequest) String() string {
 func (*GetCallStatsRequest) ProtoMessage() {}
 
 func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3780,7 +3924,7 @@ func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallStatsRequest.ProtoReflect.Descriptor instead.
 func (*GetCallStatsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetCallStatsRequest) GetNamespace() string {
@@ -3816,7 +3960,7 @@ type CallCounts struct {
 
 func (x *CallCounts) Reset() {
 	*x = CallCounts{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3972,7 @@ func (x *CallCounts) String() string {
 func (*CallCounts) ProtoMessage() {}
 
 func (x *CallCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +3985,7 @@ func (x *CallCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallCounts.ProtoReflect.Descriptor instead.
 func (*CallCounts) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CallCounts) GetCalls() uint64 {
@@ -3886,7 +4030,7 @@ type VersionStats struct {
 
 func (x *VersionStats) Reset() {
 	*x = VersionStats{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3898,7 +4042,7 @@ func (x *VersionStats) String() string {
 func (*VersionStats) ProtoMessage() {}
 
 func (x *VersionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3911,7 +4055,7 @@ func (x *VersionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionStats.ProtoReflect.Descriptor instead.
 func (*VersionStats) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VersionStats) GetNamespace() string {
@@ -3963,13 +4107,14 @@ type GetCallStatsResponse struct {
 	StepMs        uint64                 `protobuf:"varint,3,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`
 	Truncated     bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	SilentMembers []string               `protobuf:"bytes,5,rep,name=silent_members,json=silentMembers,proto3" json:"silent_members,omitempty"`
+	Recent        *RecentStats           `protobuf:"bytes,6,opt,name=recent,proto3" json:"recent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetCallStatsResponse) Reset() {
 	*x = GetCallStatsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4126,7 @@ func (x *GetCallStatsResponse) String() string {
 func (*GetCallStatsResponse) ProtoMessage() {}
 
 func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4139,7 @@ func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallStatsResponse.ProtoReflect.Descriptor instead.
 func (*GetCallStatsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetCallStatsResponse) GetHeader() *ResponseHeader {
@@ -4032,6 +4177,189 @@ func (x *GetCallStatsResponse) GetSilentMembers() []string {
 	return nil
 }
 
+func (x *GetCallStatsResponse) GetRecent() *RecentStats {
+	if x != nil {
+		return x.Recent
+	}
+	return nil
+}
+
+type RecentStats struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Total             *RecentFigures         `protobuf:"bytes,1,opt,name=total,proto3" json:"total,omitempty"`
+	Versions          []*RecentFigures       `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	Instances         []*RecentFigures       `protobuf:"bytes,3,rep,name=instances,proto3" json:"instances,omitempty"`
+	UnattributedCalls uint64                 `protobuf:"varint,4,opt,name=unattributed_calls,json=unattributedCalls,proto3" json:"unattributed_calls,omitempty"`
+	Truncated         bool                   `protobuf:"varint,5,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	SilentMembers     []string               `protobuf:"bytes,6,rep,name=silent_members,json=silentMembers,proto3" json:"silent_members,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *RecentStats) Reset() {
+	*x = RecentStats{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecentStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecentStats) ProtoMessage() {}
+
+func (x *RecentStats) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecentStats.ProtoReflect.Descriptor instead.
+func (*RecentStats) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *RecentStats) GetTotal() *RecentFigures {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *RecentStats) GetVersions() []*RecentFigures {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *RecentStats) GetInstances() []*RecentFigures {
+	if x != nil {
+		return x.Instances
+	}
+	return nil
+}
+
+func (x *RecentStats) GetUnattributedCalls() uint64 {
+	if x != nil {
+		return x.UnattributedCalls
+	}
+	return 0
+}
+
+func (x *RecentStats) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *RecentStats) GetSilentMembers() []string {
+	if x != nil {
+		return x.SilentMembers
+	}
+	return nil
+}
+
+type RecentFigures struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Calls         uint64                 `protobuf:"varint,3,opt,name=calls,proto3" json:"calls,omitempty"`
+	Errors        uint64                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"`
+	TimedCalls    uint64                 `protobuf:"varint,5,opt,name=timed_calls,json=timedCalls,proto3" json:"timed_calls,omitempty"`
+	MedianUs      uint64                 `protobuf:"varint,6,opt,name=median_us,json=medianUs,proto3" json:"median_us,omitempty"`
+	P99Us         uint64                 `protobuf:"varint,7,opt,name=p99_us,json=p99Us,proto3" json:"p99_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecentFigures) Reset() {
+	*x = RecentFigures{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecentFigures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecentFigures) ProtoMessage() {}
+
+func (x *RecentFigures) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecentFigures.ProtoReflect.Descriptor instead.
+func (*RecentFigures) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *RecentFigures) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *RecentFigures) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RecentFigures) GetCalls() uint64 {
+	if x != nil {
+		return x.Calls
+	}
+	return 0
+}
+
+func (x *RecentFigures) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *RecentFigures) GetTimedCalls() uint64 {
+	if x != nil {
+		return x.TimedCalls
+	}
+	return 0
+}
+
+func (x *RecentFigures) GetMedianUs() uint64 {
+	if x != nil {
+		return x.MedianUs
+	}
+	return 0
+}
+
+func (x *RecentFigures) GetP99Us() uint64 {
+	if x != nil {
+		return x.P99Us
+	}
+	return 0
+}
+
 type ListHostsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Consistency   Consistency            `protobuf:"varint,1,opt,name=consistency,proto3,enum=rollcall.goclient.Consistency" json:"consistency,omitempty"`
@@ -4042,7 +4370,7 @@ type ListHostsRequest struct {
 
 func (x *ListHostsRequest) Reset() {
 	*x = ListHostsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4054,7 +4382,7 @@ func (x *ListHostsRequest) String() string {
 func (*ListHostsRequest) ProtoMessage() {}
 
 func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4067,7 +4395,7 @@ func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHostsRequest.ProtoReflect.Descriptor instead.
 func (*ListHostsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListHostsRequest) GetConsistency() Consistency {
@@ -4101,7 +4429,7 @@ type HostSummary struct {
 
 func (x *HostSummary) Reset() {
 	*x = HostSummary{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4441,7 @@ func (x *HostSummary) String() string {
 func (*HostSummary) ProtoMessage() {}
 
 func (x *HostSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4454,7 @@ func (x *HostSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostSummary.ProtoReflect.Descriptor instead.
 func (*HostSummary) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *HostSummary) GetHost() string {
@@ -4206,7 +4534,7 @@ type ZoneSummary struct {
 
 func (x *ZoneSummary) Reset() {
 	*x = ZoneSummary{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4546,7 @@ func (x *ZoneSummary) String() string {
 func (*ZoneSummary) ProtoMessage() {}
 
 func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4559,7 @@ func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneSummary.ProtoReflect.Descriptor instead.
 func (*ZoneSummary) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ZoneSummary) GetZone() string {
@@ -4288,7 +4616,7 @@ type ListHostsResponse struct {
 
 func (x *ListHostsResponse) Reset() {
 	*x = ListHostsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4628,7 @@ func (x *ListHostsResponse) String() string {
 func (*ListHostsResponse) ProtoMessage() {}
 
 func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4641,7 @@ func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHostsResponse.ProtoReflect.Descriptor instead.
 func (*ListHostsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListHostsResponse) GetHeader() *ResponseHeader {
@@ -4356,7 +4684,7 @@ type SearchInstancesRequest struct {
 
 func (x *SearchInstancesRequest) Reset() {
 	*x = SearchInstancesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4368,7 +4696,7 @@ func (x *SearchInstancesRequest) String() string {
 func (*SearchInstancesRequest) ProtoMessage() {}
 
 func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4381,7 +4709,7 @@ func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInstancesRequest.ProtoReflect.Descriptor instead.
 func (*SearchInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SearchInstancesRequest) GetText() string {
@@ -4425,7 +4753,7 @@ type ServiceMatch struct {
 
 func (x *ServiceMatch) Reset() {
 	*x = ServiceMatch{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4437,7 +4765,7 @@ func (x *ServiceMatch) String() string {
 func (*ServiceMatch) ProtoMessage() {}
 
 func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4450,7 +4778,7 @@ func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceMatch.ProtoReflect.Descriptor instead.
 func (*ServiceMatch) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ServiceMatch) GetNamespace() string {
@@ -4502,7 +4830,7 @@ type SearchInstancesResponse struct {
 
 func (x *SearchInstancesResponse) Reset() {
 	*x = SearchInstancesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4514,7 +4842,7 @@ func (x *SearchInstancesResponse) String() string {
 func (*SearchInstancesResponse) ProtoMessage() {}
 
 func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4527,7 +4855,7 @@ func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInstancesResponse.ProtoReflect.Descriptor instead.
 func (*SearchInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SearchInstancesResponse) GetHeader() *ResponseHeader {
@@ -4581,7 +4909,7 @@ type ListDrainsRequest struct {
 
 func (x *ListDrainsRequest) Reset() {
 	*x = ListDrainsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4593,7 +4921,7 @@ func (x *ListDrainsRequest) String() string {
 func (*ListDrainsRequest) ProtoMessage() {}
 
 func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4606,7 +4934,7 @@ func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrainsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrainsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListDrainsRequest) GetConsistency() Consistency {
@@ -4627,7 +4955,7 @@ type ServiceDrain struct {
 
 func (x *ServiceDrain) Reset() {
 	*x = ServiceDrain{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4967,7 @@ func (x *ServiceDrain) String() string {
 func (*ServiceDrain) ProtoMessage() {}
 
 func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4980,7 @@ func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceDrain.ProtoReflect.Descriptor instead.
 func (*ServiceDrain) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ServiceDrain) GetNamespace() string {
@@ -4686,7 +5014,7 @@ type ListDrainsResponse struct {
 
 func (x *ListDrainsResponse) Reset() {
 	*x = ListDrainsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4698,7 +5026,7 @@ func (x *ListDrainsResponse) String() string {
 func (*ListDrainsResponse) ProtoMessage() {}
 
 func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +5039,7 @@ func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrainsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrainsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListDrainsResponse) GetHeader() *ResponseHeader {
@@ -4982,7 +5310,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\afailing\x18\x02 \x01(\bR\afailing\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"-\n" +
 	"\x14ReportHealthResponse\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xc6\x01\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\x83\x02\n" +
 	"\n" +
 	"CallDigest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
@@ -4992,13 +5320,24 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\btotal_us\x18\x05 \x01(\x04R\atotalUs\x12\x1d\n" +
 	"\n" +
 	"slowest_us\x18\x06 \x01(\x04R\tslowestUs\x12\x18\n" +
-	"\aversion\x18\a \x01(\tR\aversion\"\xa6\x01\n" +
+	"\aversion\x18\a \x01(\tR\aversion\x12;\n" +
+	"\alatency\x18\b \x01(\v2!.rollcall.goclient.LatencyBucketsR\alatency\">\n" +
+	"\x0eLatencyBuckets\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
+	"\x06counts\x18\x02 \x03(\rR\x06counts\"\xa3\x01\n" +
+	"\x0eInstanceDigest\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\rR\x06digest\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
+	"\x05calls\x18\x03 \x01(\rR\x05calls\x12\x16\n" +
+	"\x06errors\x18\x04 \x01(\rR\x06errors\x12;\n" +
+	"\alatency\x18\x05 \x01(\v2!.rollcall.goclient.LatencyBucketsR\alatency\"\xe7\x01\n" +
 	"\x12ReportCallsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1f\n" +
 	"\vinterval_ms\x18\x03 \x01(\x04R\n" +
 	"intervalMs\x127\n" +
-	"\adigests\x18\x04 \x03(\v2\x1d.rollcall.goclient.CallDigestR\adigests\".\n" +
+	"\adigests\x18\x04 \x03(\v2\x1d.rollcall.goclient.CallDigestR\adigests\x12?\n" +
+	"\tinstances\x18\x05 \x03(\v2!.rollcall.goclient.InstanceDigestR\tinstances\".\n" +
 	"\x13ReportCallsResponse\x12\x17\n" +
 	"\anext_ms\x18\x01 \x01(\x04R\x06nextMs\"d\n" +
 	"\rGetMapRequest\x12\x1c\n" +
@@ -5047,13 +5386,30 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x123\n" +
 	"\x05total\x18\x04 \x01(\v2\x1d.rollcall.goclient.CallCountsR\x05total\x12\x17\n" +
 	"\aspan_ms\x18\x05 \x01(\x04R\x06spanMs\x123\n" +
-	"\x05steps\x18\x06 \x03(\v2\x1d.rollcall.goclient.CallCountsR\x05steps\"\xec\x01\n" +
+	"\x05steps\x18\x06 \x03(\v2\x1d.rollcall.goclient.CallCountsR\x05steps\"\xa4\x02\n" +
 	"\x14GetCallStatsResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12;\n" +
 	"\bversions\x18\x02 \x03(\v2\x1f.rollcall.goclient.VersionStatsR\bversions\x12\x17\n" +
 	"\astep_ms\x18\x03 \x01(\x04R\x06stepMs\x12\x1c\n" +
 	"\ttruncated\x18\x04 \x01(\bR\ttruncated\x12%\n" +
-	"\x0esilent_members\x18\x05 \x03(\tR\rsilentMembers\"j\n" +
+	"\x0esilent_members\x18\x05 \x03(\tR\rsilentMembers\x126\n" +
+	"\x06recent\x18\x06 \x01(\v2\x1e.rollcall.goclient.RecentStatsR\x06recent\"\xb7\x02\n" +
+	"\vRecentStats\x126\n" +
+	"\x05total\x18\x01 \x01(\v2 .rollcall.goclient.RecentFiguresR\x05total\x12<\n" +
+	"\bversions\x18\x02 \x03(\v2 .rollcall.goclient.RecentFiguresR\bversions\x12>\n" +
+	"\tinstances\x18\x03 \x03(\v2 .rollcall.goclient.RecentFiguresR\tinstances\x12-\n" +
+	"\x12unattributed_calls\x18\x04 \x01(\x04R\x11unattributedCalls\x12\x1c\n" +
+	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12%\n" +
+	"\x0esilent_members\x18\x06 \x03(\tR\rsilentMembers\"\xbc\x01\n" +
+	"\rRecentFigures\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
+	"\x05calls\x18\x03 \x01(\x04R\x05calls\x12\x16\n" +
+	"\x06errors\x18\x04 \x01(\x04R\x06errors\x12\x1f\n" +
+	"\vtimed_calls\x18\x05 \x01(\x04R\n" +
+	"timedCalls\x12\x1b\n" +
+	"\tmedian_us\x18\x06 \x01(\x04R\bmedianUs\x12\x15\n" +
+	"\x06p99_us\x18\a \x01(\x04R\x05p99Us\"j\n" +
 	"\x10ListHostsRequest\x12@\n" +
 	"\vconsistency\x18\x01 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x8b\x02\n" +
@@ -5154,7 +5510,7 @@ func file_rollcall_goclient_traffic_proto_rawDescGZIP() []byte {
 }
 
 var file_rollcall_goclient_traffic_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_rollcall_goclient_traffic_proto_goTypes = []any{
 	(MissingState)(0),               // 0: rollcall.goclient.MissingState
 	(FailOpenMode)(0),               // 1: rollcall.goclient.FailOpenMode
@@ -5200,148 +5556,159 @@ var file_rollcall_goclient_traffic_proto_goTypes = []any{
 	(*ReportHealthRequest)(nil),     // 41: rollcall.goclient.ReportHealthRequest
 	(*ReportHealthResponse)(nil),    // 42: rollcall.goclient.ReportHealthResponse
 	(*CallDigest)(nil),              // 43: rollcall.goclient.CallDigest
-	(*ReportCallsRequest)(nil),      // 44: rollcall.goclient.ReportCallsRequest
-	(*ReportCallsResponse)(nil),     // 45: rollcall.goclient.ReportCallsResponse
-	(*GetMapRequest)(nil),           // 46: rollcall.goclient.GetMapRequest
-	(*MapArrow)(nil),                // 47: rollcall.goclient.MapArrow
-	(*VersionFigures)(nil),          // 48: rollcall.goclient.VersionFigures
-	(*GetMapResponse)(nil),          // 49: rollcall.goclient.GetMapResponse
-	(*GetCallStatsRequest)(nil),     // 50: rollcall.goclient.GetCallStatsRequest
-	(*CallCounts)(nil),              // 51: rollcall.goclient.CallCounts
-	(*VersionStats)(nil),            // 52: rollcall.goclient.VersionStats
-	(*GetCallStatsResponse)(nil),    // 53: rollcall.goclient.GetCallStatsResponse
-	(*ListHostsRequest)(nil),        // 54: rollcall.goclient.ListHostsRequest
-	(*HostSummary)(nil),             // 55: rollcall.goclient.HostSummary
-	(*ZoneSummary)(nil),             // 56: rollcall.goclient.ZoneSummary
-	(*ListHostsResponse)(nil),       // 57: rollcall.goclient.ListHostsResponse
-	(*SearchInstancesRequest)(nil),  // 58: rollcall.goclient.SearchInstancesRequest
-	(*ServiceMatch)(nil),            // 59: rollcall.goclient.ServiceMatch
-	(*SearchInstancesResponse)(nil), // 60: rollcall.goclient.SearchInstancesResponse
-	(*ListDrainsRequest)(nil),       // 61: rollcall.goclient.ListDrainsRequest
-	(*ServiceDrain)(nil),            // 62: rollcall.goclient.ServiceDrain
-	(*ListDrainsResponse)(nil),      // 63: rollcall.goclient.ListDrainsResponse
-	nil,                             // 64: rollcall.goclient.Target.MetadataEntry
-	(Consistency)(0),                // 65: rollcall.goclient.Consistency
-	(*InstanceFilter)(nil),          // 66: rollcall.goclient.InstanceFilter
-	(*ResponseHeader)(nil),          // 67: rollcall.goclient.ResponseHeader
-	(CheckFailure)(0),               // 68: rollcall.goclient.CheckFailure
-	(*InstanceView)(nil),            // 69: rollcall.goclient.InstanceView
-	(*Drain)(nil),                   // 70: rollcall.goclient.Drain
-	(*DrainSelector)(nil),           // 71: rollcall.goclient.DrainSelector
-	(*InstanceKey)(nil),             // 72: rollcall.goclient.InstanceKey
+	(*LatencyBuckets)(nil),          // 44: rollcall.goclient.LatencyBuckets
+	(*InstanceDigest)(nil),          // 45: rollcall.goclient.InstanceDigest
+	(*ReportCallsRequest)(nil),      // 46: rollcall.goclient.ReportCallsRequest
+	(*ReportCallsResponse)(nil),     // 47: rollcall.goclient.ReportCallsResponse
+	(*GetMapRequest)(nil),           // 48: rollcall.goclient.GetMapRequest
+	(*MapArrow)(nil),                // 49: rollcall.goclient.MapArrow
+	(*VersionFigures)(nil),          // 50: rollcall.goclient.VersionFigures
+	(*GetMapResponse)(nil),          // 51: rollcall.goclient.GetMapResponse
+	(*GetCallStatsRequest)(nil),     // 52: rollcall.goclient.GetCallStatsRequest
+	(*CallCounts)(nil),              // 53: rollcall.goclient.CallCounts
+	(*VersionStats)(nil),            // 54: rollcall.goclient.VersionStats
+	(*GetCallStatsResponse)(nil),    // 55: rollcall.goclient.GetCallStatsResponse
+	(*RecentStats)(nil),             // 56: rollcall.goclient.RecentStats
+	(*RecentFigures)(nil),           // 57: rollcall.goclient.RecentFigures
+	(*ListHostsRequest)(nil),        // 58: rollcall.goclient.ListHostsRequest
+	(*HostSummary)(nil),             // 59: rollcall.goclient.HostSummary
+	(*ZoneSummary)(nil),             // 60: rollcall.goclient.ZoneSummary
+	(*ListHostsResponse)(nil),       // 61: rollcall.goclient.ListHostsResponse
+	(*SearchInstancesRequest)(nil),  // 62: rollcall.goclient.SearchInstancesRequest
+	(*ServiceMatch)(nil),            // 63: rollcall.goclient.ServiceMatch
+	(*SearchInstancesResponse)(nil), // 64: rollcall.goclient.SearchInstancesResponse
+	(*ListDrainsRequest)(nil),       // 65: rollcall.goclient.ListDrainsRequest
+	(*ServiceDrain)(nil),            // 66: rollcall.goclient.ServiceDrain
+	(*ListDrainsResponse)(nil),      // 67: rollcall.goclient.ListDrainsResponse
+	nil,                             // 68: rollcall.goclient.Target.MetadataEntry
+	(Consistency)(0),                // 69: rollcall.goclient.Consistency
+	(*InstanceFilter)(nil),          // 70: rollcall.goclient.InstanceFilter
+	(*ResponseHeader)(nil),          // 71: rollcall.goclient.ResponseHeader
+	(CheckFailure)(0),               // 72: rollcall.goclient.CheckFailure
+	(*InstanceView)(nil),            // 73: rollcall.goclient.InstanceView
+	(*Drain)(nil),                   // 74: rollcall.goclient.Drain
+	(*DrainSelector)(nil),           // 75: rollcall.goclient.DrainSelector
+	(*InstanceKey)(nil),             // 76: rollcall.goclient.InstanceKey
 }
 var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
-	65, // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
-	66, // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
-	67, // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	69, // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
+	70, // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
+	71, // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	3,  // 3: rollcall.goclient.ResolveResponse.endpoints:type_name -> rollcall.goclient.ResolvedEndpoint
 	6,  // 4: rollcall.goclient.FollowRequest.open:type_name -> rollcall.goclient.FollowOpen
 	2,  // 5: rollcall.goclient.FollowOpen.query:type_name -> rollcall.goclient.ResolveRequest
-	67, // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	8,  // 7: rollcall.goclient.FollowResponse.targets:type_name -> rollcall.goclient.Target
 	1,  // 8: rollcall.goclient.FollowResponse.fail_open:type_name -> rollcall.goclient.FailOpenMode
 	3,  // 9: rollcall.goclient.Target.endpoint:type_name -> rollcall.goclient.ResolvedEndpoint
-	64, // 10: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
-	65, // 11: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
-	68, // 12: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
-	69, // 13: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
+	68, // 10: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
+	69, // 11: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
+	72, // 12: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
+	73, // 13: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
 	10, // 14: rollcall.goclient.InstanceReport.lease:type_name -> rollcall.goclient.LeaseReport
 	11, // 15: rollcall.goclient.InstanceReport.checks:type_name -> rollcall.goclient.CheckReport
-	67, // 16: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 16: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	12, // 17: rollcall.goclient.ExplainResponse.instances:type_name -> rollcall.goclient.InstanceReport
-	70, // 18: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
+	74, // 18: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
 	16, // 19: rollcall.goclient.ExplainResponse.fallback:type_name -> rollcall.goclient.FallbackReport
 	14, // 20: rollcall.goclient.ExplainResponse.expiry:type_name -> rollcall.goclient.ExpiryReport
 	15, // 21: rollcall.goclient.ExpiryReport.instances:type_name -> rollcall.goclient.MissingInstance
 	0,  // 22: rollcall.goclient.MissingInstance.state:type_name -> rollcall.goclient.MissingState
 	17, // 23: rollcall.goclient.FallbackReport.places:type_name -> rollcall.goclient.FallbackPlace
-	71, // 24: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	67, // 25: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	71, // 26: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	67, // 27: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	75, // 24: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	71, // 25: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	75, // 26: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	71, // 27: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	22, // 28: rollcall.goclient.Route.shares:type_name -> rollcall.goclient.VersionShare
 	1,  // 29: rollcall.goclient.FailOpen.mode:type_name -> rollcall.goclient.FailOpenMode
 	23, // 30: rollcall.goclient.SetPolicyRequest.route:type_name -> rollcall.goclient.Route
 	24, // 31: rollcall.goclient.SetPolicyRequest.tls:type_name -> rollcall.goclient.ServiceTls
 	25, // 32: rollcall.goclient.SetPolicyRequest.fallback:type_name -> rollcall.goclient.Fallback
 	26, // 33: rollcall.goclient.SetPolicyRequest.fail_open:type_name -> rollcall.goclient.FailOpen
-	67, // 34: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	65, // 35: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	71, // 34: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	69, // 35: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
 	23, // 36: rollcall.goclient.TrafficPolicy.route:type_name -> rollcall.goclient.Route
 	24, // 37: rollcall.goclient.TrafficPolicy.tls:type_name -> rollcall.goclient.ServiceTls
 	25, // 38: rollcall.goclient.TrafficPolicy.fallback:type_name -> rollcall.goclient.Fallback
 	26, // 39: rollcall.goclient.TrafficPolicy.fail_open:type_name -> rollcall.goclient.FailOpen
-	67, // 40: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 40: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	30, // 41: rollcall.goclient.ListPoliciesResponse.policies:type_name -> rollcall.goclient.TrafficPolicy
-	67, // 42: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	67, // 43: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 42: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 43: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	35, // 44: rollcall.goclient.ListRemotesResponse.remotes:type_name -> rollcall.goclient.RemoteReport
 	16, // 45: rollcall.goclient.ListRemotesResponse.active:type_name -> rollcall.goclient.FallbackReport
-	67, // 46: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 46: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	38, // 47: rollcall.goclient.ListWatchersResponse.watchers:type_name -> rollcall.goclient.Watcher
 	39, // 48: rollcall.goclient.ListWatchersResponse.recent_callers:type_name -> rollcall.goclient.RecentCaller
-	72, // 49: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
-	43, // 50: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
-	48, // 51: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
-	67, // 52: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	47, // 53: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
-	51, // 54: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
-	51, // 55: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
-	67, // 56: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	52, // 57: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
-	65, // 58: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	70, // 59: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
-	67, // 60: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	55, // 61: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
-	56, // 62: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
-	65, // 63: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	67, // 64: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	59, // 65: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
-	69, // 66: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
-	70, // 67: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
-	65, // 68: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	70, // 69: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
-	67, // 70: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	62, // 71: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
-	2,  // 72: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	5,  // 73: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	9,  // 74: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	18, // 75: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	20, // 76: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	27, // 77: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	29, // 78: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	32, // 79: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	34, // 80: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	37, // 81: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	41, // 82: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	44, // 83: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	46, // 84: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	50, // 85: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
-	54, // 86: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
-	58, // 87: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
-	61, // 88: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
-	4,  // 89: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	7,  // 90: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	13, // 91: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	19, // 92: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	21, // 93: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	28, // 94: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	31, // 95: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	33, // 96: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	36, // 97: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	40, // 98: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	42, // 99: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	45, // 100: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	49, // 101: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	53, // 102: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
-	57, // 103: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
-	60, // 104: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
-	63, // 105: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
-	89, // [89:106] is the sub-list for method output_type
-	72, // [72:89] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	76, // 49: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
+	44, // 50: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	44, // 51: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	43, // 52: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
+	45, // 53: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
+	50, // 54: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
+	71, // 55: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	49, // 56: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
+	53, // 57: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
+	53, // 58: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
+	71, // 59: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	54, // 60: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
+	56, // 61: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
+	57, // 62: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
+	57, // 63: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
+	57, // 64: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
+	69, // 65: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	74, // 66: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
+	71, // 67: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	59, // 68: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	60, // 69: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	69, // 70: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	71, // 71: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	63, // 72: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	73, // 73: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	74, // 74: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
+	69, // 75: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	74, // 76: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	71, // 77: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	66, // 78: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	2,  // 79: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	5,  // 80: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	9,  // 81: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	18, // 82: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	20, // 83: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	27, // 84: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	29, // 85: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	32, // 86: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	34, // 87: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	37, // 88: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	41, // 89: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	46, // 90: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	48, // 91: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	52, // 92: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	58, // 93: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	62, // 94: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	65, // 95: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	4,  // 96: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	7,  // 97: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	13, // 98: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	19, // 99: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	21, // 100: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	28, // 101: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	31, // 102: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	33, // 103: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	36, // 104: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	40, // 105: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	42, // 106: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	47, // 107: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	51, // 108: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	55, // 109: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	61, // 110: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	64, // 111: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	67, // 112: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	96, // [96:113] is the sub-list for method output_type
+	79, // [79:96] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }
@@ -5368,7 +5735,7 @@ func file_rollcall_goclient_traffic_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rollcall_goclient_traffic_proto_rawDesc), len(file_rollcall_goclient_traffic_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   63,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -374,7 +374,8 @@ class ReportCallsRequest(_message.Message):
     service: str
     interval_ms: int
     digests: _containers.RepeatedCompositeFieldContainer[CallDigest]
-    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., interval_ms: _Optional[int] = ..., digests: _Optional[_Iterable[_Union[CallDigest, _Mapping]]] = ...) -> None: ...
+    instances: _containers.RepeatedCompositeFieldContainer[InstanceDigest]
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., interval_ms: _Optional[int] = ..., digests: _Optional[_Iterable[_Union[CallDigest, _Mapping]]] = ..., instances: _Optional[_Iterable[_Union[InstanceDigest, _Mapping]]] = ...) -> None: ...
 
 class ReportCallsResponse(_message.Message):
     next_ms: int
@@ -602,7 +603,16 @@ class CallDigest(_message.Message):
     total_us: int
     slowest_us: int
     version: str
-    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., total_us: _Optional[int] = ..., slowest_us: _Optional[int] = ..., version: _Optional[str] = ...) -> None: ...
+    latency: LatencyBuckets
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., total_us: _Optional[int] = ..., slowest_us: _Optional[int] = ..., version: _Optional[str] = ..., latency: _Optional[_Union[LatencyBuckets, _Mapping]] = ...) -> None: ...
+
+class InstanceDigest(_message.Message):
+    digest: int
+    id: str
+    calls: int
+    errors: int
+    latency: LatencyBuckets
+    def __init__(self, digest: _Optional[int] = ..., id: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., latency: _Optional[_Union[LatencyBuckets, _Mapping]] = ...) -> None: ...
 
 class Duration(_message.Message):
     seconds: int
@@ -713,6 +723,11 @@ class ResolvedEndpoint(_message.Message):
     priority: int
     share: int
     def __init__(self, id: _Optional[str] = ..., address: _Optional[str] = ..., port: _Optional[int] = ..., protocol: _Optional[str] = ..., name: _Optional[str] = ..., weight: _Optional[int] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., cluster: _Optional[str] = ..., priority: _Optional[int] = ..., share: _Optional[int] = ...) -> None: ...
+
+class LatencyBuckets(_message.Message):
+    first: int
+    counts: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, first: _Optional[int] = ..., counts: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class SessionRegister(_message.Message):
     instance: InstanceSpec
