@@ -8,6 +8,7 @@ import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { retireLimits } from '../../../src/domain/limits/retire-limits.ts';
 import { inventoryLimits } from '../../../src/registry/api/inventory/limits.ts';
 import { callHistoryLimits } from '../../../src/registry/api/traffic/call-history.ts';
+import { callWindowLimits } from '../../../src/registry/api/traffic/call-window.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
 import { viewCacheLimits } from '../../../src/registry/api/views/view-cache.ts';
 import { serviceCountLimits } from '../../../src/registry/api/registry/service-counts.ts';
@@ -174,6 +175,12 @@ const limits: readonly (readonly [string, string])[] = [
   ['session streams', count(apiLimits.sessionStreamsMax)],
   ['digests for the call map', count(apiLimits.mapDigestsMax)],
   ['combinations of caller, service and version in the call history', count(callHistoryLimits.seriesMax)],
+  [
+    'versions with [figures of the last minute](../guides/tracing.md#instances-and-percentiles)',
+    count(callWindowLimits.versionsMax),
+  ],
+  ['instances with such figures', count(callWindowLimits.instancesMax)],
+  ["further instances that have 5 % errors, or twice their version's median", count(callWindowLimits.outliersMax)],
 
   ['members that form a cluster', `1 to ${initialMembersMax}`],
   ['members, including learners', count(membersMax)],
