@@ -95,7 +95,7 @@ export class RecentCalls {
   }
 
   /** @param name `namespace/service`. */
-  async ofService(name: string): Promise<RecentStats | undefined> {
+  async ofService(name: string): Promise<(RecentStats & { readonly total: RecentFigures }) | undefined> {
     const found = await this.#read({ name, ...recentStatsLimits });
     if (found === undefined) return undefined;
     const { silentMembers, truncated, versions } = found;
