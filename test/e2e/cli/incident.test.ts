@@ -1,4 +1,4 @@
-// `top`, `history` and `undo` against a whole member.
+// `problems`, `top`, `history` and `undo` against a whole member.
 import { Resolver } from 'node:dns/promises';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -70,4 +70,30 @@ it('history and undo show a removal, and say when another service has displaced 
     expect((await run(line)).stderr).toMatch(/the history goes back only to revision \d+ \(20\S+ UTC\)/);
   }
   expect((await run('history --since 1ms')).stderr).not.toContain('not retained');
+});
+
+it('every command, the HTTP API and the metrics show the same problem, until it ends', async () => {
+  const { http, web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { http: string; web: string };
+  const textAt = async (url: string): Promise<string> => (await fetch(`http://${url}`)).text();
+  const eventually = (look: () => Promise<void>) => vi.waitFor(look, { timeout: 120_000, interval: 1_000 });
+  const register = (status: 'down' | 'up') =>
+    client.register({ instance: { service: 'db', id: 'd', endpoints, status }, lifetime: { persistent: true } });
+  const title = 'db has no healthy instance';
+  await register('down');
+  await eventually(async () => {
+    expect(await run('problems db')).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringContaining(`critical: ${title}`),
+    });
+    expect(await run('status')).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(title) });
+    expect((await run('top --interval 10ms')).stdout).toContain(title);
+    expect((await run('services')).stdout).toMatch(/^db .* critical: .*service-down/m);
+    expect(await textAt(`${web}/api/v1/cluster/list-problems`)).toContain(title);
+    expect(await textAt(`${http}/metrics`)).toContain('rollcall_problems{kind="service-down",severity="critical"} 1');
+  });
+  await register('up');
+  await eventually(async () => {
+    expect(await run('problems db')).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(`ended: ${title}`) });
+    expect(await run('problems d')).toMatchObject({ exitCode: 3 });
+  });
 });

@@ -183,6 +183,8 @@ describe('JSON output', () => {
     );
     await printed('rollcall.trace.v1', 'trace', 'traced');
     await printed('rollcall.map.v1', 'map');
+    // Its exit code depends on what the other tests have left.
+    expect(documents((await cli('problems')).stdout, 'rollcall.problems.v1')).toHaveLength(1);
     const onHost = ['--endpoint', 'main=http://127.0.0.1:1', '--meta', 'rollcall-host=json', '--persistent'];
     await printed('rollcall.register.v1', 'register', 'hosted', '--id', 'a', ...onHost);
     await printed('rollcall.hosts.v1', 'hosts');

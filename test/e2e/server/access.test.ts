@@ -160,7 +160,7 @@ describe('each method', () => {
     other: new Set(
       `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session RestoreInstances
        ListServices ListNamespaces ListHosts SearchInstances ListDrains
-       ListRemotes ReportCalls Status ListMembers ListProblems`.split(/\s+/),
+       ListRemotes ReportCalls Status ListMembers`.split(/\s+/),
     ),
     keys: new Set([
       ...open,

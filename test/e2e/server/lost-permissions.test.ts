@@ -41,7 +41,9 @@ it('permissions survive the loss of all data only with auth.enforce, and the ope
   };
   const status = async (): Promise<unknown> => {
     const { exitCode, stdout } = await operator('status', '--output', 'json');
-    return { exitCode, ...(JSON.parse(stdout) as object) };
+    const { notes, verdict } = JSON.parse(stdout) as { notes: { kind: string }[]; verdict: string };
+    // Other notes depend on when the member has last computed its list of problems.
+    return { exitCode, verdict, notes: notes.filter(({ kind }) => kind === 'permissions-off') };
   };
 
   expect(await startEmpty()).toContain('auth.enforce is not set');

@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { hashOfToken } from '../../../src/domain/security/token-text.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { finding } from '../../../src/registry/problems/finding.ts';
+import { monitoredCluster } from './monitored-cluster.ts';
+
+const { INSTANCE_STATUS_DOWN: down } = rollcall.v1.InstanceStatus;
+const dbIsDown = 'service-down: db has no healthy instance';
+
+it('problems outlast their leader, and those of a silent member stay open', async () => {
+  const { cluster, facts, list, open, pass, register } = await monitoredCluster();
+  const at = cluster.firstLeader;
+  facts.set(at, { findings: [finding('audit-fails', { title: 'no audit' })] });
+  await register('db-1', { status: down });
+  await pass(20);
+  const before = list().problems;
+  const heal = cluster.isolate(at);
+  facts.clear();
+  await pass(30);
+  expect(list().problems).toEqual([...before, expect.objectContaining({ id: `silent ${at}` })]);
+  expect(list().gaps).toEqual([expect.stringContaining(`member ${at} did not respond`)]);
+  expect(open({ at })).toEqual([`no-leader: member ${at} has no leader`, dbIsDown]);
+  expect(list({ at }).gaps).toContain('services are not examined');
+  heal();
+  await pass(15);
+  for (const member of 'abc') expect([open({ at: member }), list({ at: member }).gaps]).toEqual([[dbIsDown], []]);
+});
+
+it('names the setting in which members differ', async () => {
+  const { facts, list, open, pass } = await monitoredCluster();
+  for (const id of 'abc') facts.set(id, { settings: [{ key: 'clusterName', value: id === 'c' ? 'dc1' : 'eu' }] });
+  await pass(70);
+  expect(list().problems).toMatchObject([{ title: 'the members differ in clusterName', evidence: 'a, b: eu; c: dc1' }]);
+  facts.set('c', must(facts.get('a'), 'facts'));
+  await pass(10);
+  expect(open()).toEqual([]);
+});
+
+it('warns of a token that is in use, until its successor is', async () => {
+  const { call, cluster, list, open, pass, skipHours } = await monitoredCluster();
+  const access = must(cluster.services.get(cluster.firstLeader), 'services').access.rules;
+  const use = async (token: string): Promise<void> => {
+    access.check('Status', access.ofToken(token));
+    await pass(10);
+  };
+  const dayMs = 86_400_000;
+  for (const name of ['billing', 'unused'])
+    await call('CreateToken', { name, sha256: hashOfToken(name), ttlMs: dayMs });
+  const usedMs = cluster.clock.wallMs();
+  await use('billing');
+  expect(await call('ListTokens', {})).toMatchObject({ tokens: [{ lastUsedMs: usedMs }, { lastUsedMs: 0 }] });
+  expect(list().problems).toMatchObject([{ severity: 'notice', subject: { name: 'token:billing' } }]);
+  skipHours(20);
+  await use('billing');
+  expect(list().problems).toMatchObject([{ severity: 'warning' }]);
+  skipHours(5);
+  await expect(use('billing')).rejects.toThrow('expired');
+  await pass(10);
+  expect(open()).toEqual(['credential-expires: the token billing has expired']);
+  await call('CreateToken', { name: 'billing', sha256: hashOfToken('new'), ttlMs: 90 * dayMs, renew: true });
+  await use('new');
+  expect(open()).toEqual([]);
+});
+
+it('during an upgrade, each member examines the services and says what it lacks', async () => {
+  const { list, open, pass, register } = await monitoredCluster({ level: 9 });
+  await register('db-1', { status: down });
+  await pass(20);
+  expect(open()).toEqual([dbIsDown]);
+  expect(list().gaps).toEqual(['other members and calls are not examined until all members are upgraded']);
+});

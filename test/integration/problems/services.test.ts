@@ -1,0 +1,138 @@
+import { expect, it } from 'vitest';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { monitoredCluster } from './monitored-cluster.ts';
+
+const { INSTANCE_STATUS_DOWN: down, INSTANCE_STATUS_STARTING: starting } = rollcall.v1.InstanceStatus;
+const usual = { 'web-1': {}, 'web-2': {}, 'web-3': {} };
+const route = { service: 'web', route: { shares: [{ version: 'v2', percent: 10 }], reviewAfterMs: 3_600_000 } };
+
+it.each([
+  ['instances-slow: instance web-4 of web is slow', { ms: 3_000 }, 30],
+  ['instances-fail-calls: instance web-4 of web fails calls', { errors: 10 }, 20],
+  ['instances-busy: instance web-4 of web gets far more calls than its peers', { calls: 400 }, 100],
+])('%s, until it is drained', async (expected, load, seconds) => {
+  const { call, list, open, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3 web-4');
+  skipHours(1);
+  await pass(seconds, { ...usual, 'web-4': load });
+  for (const at of 'abc') expect(open({ at })).toEqual([expected]);
+  await call('Drain', { service: 'web', selector: { id: 'web-4' } });
+  await pass(45, usual);
+  expect([open(), list().problems.length]).toEqual([[], 1]);
+  skipHours(1);
+  await pass(10);
+  expect(list()).toMatchObject({ problems: [], gaps: [] });
+});
+
+it('blames a version, or the whole service', async () => {
+  const { open, pass, register } = await monitoredCluster();
+  await register('web-1');
+  await register('web-2', { version: 'v2' });
+  await pass(30, { 'web-1': {}, 'web-2': { version: 'v2', errors: 5, ms: 500 } });
+  expect(open()).toEqual([
+    'calls-fail: version v2 of web fails 25% of its calls',
+    'calls-slow: version v2 of web is slow',
+  ]);
+  await pass(80, { 'web-1': { errors: 2, ms: 400 } });
+  expect(open().sort()).toEqual(['calls-fail: web fails 10% of its calls', 'calls-slow: web has become slow']);
+});
+
+it('names a dead zone once, and keeps its hosts until they are replaced', async () => {
+  const { list, open, pass, register } = await monitoredCluster();
+  await register('web-1 web-2 cart-1 cart-2', { locality: { zone: 'a' } });
+  await register('web-3 web-4 cart-3', { locality: { zone: 'b' } }, 1_000);
+  await register('cart-4', { locality: { zone: 'b' }, status: down });
+  await pass(20);
+  expect(open()).toEqual(['instances-down: zone b: 4 instances of cart, web are down']);
+  expect(
+    list()
+      .lostHosts.map(({ host }) => host)
+      .sort(),
+  ).toEqual(['10.0.0.3', '10.0.0.4']);
+  await register('web-5 web-6 cart-3 cart-4');
+  await pass(10);
+  expect([open(), list().lostHosts]).toEqual([[], []]);
+});
+
+it('lists services that are down, expired or removed, and instances that flap or are stuck', async () => {
+  const { call, open, pass, register, skipHours } = await monitoredCluster();
+  await register('cart-1', { status: starting });
+  skipHours(1);
+  await register('db-2', { status: down });
+  await register('pay-3 pay-4', {}, 1_000);
+  await register('mail-5 web-6');
+  await call('Deregister', { key: { service: 'mail', id: 'mail-5' } });
+  for (const status of [down, 0, down, 0, down, 0]) await register('web-6', { status });
+  await pass(70);
+  expect(open().sort()).toEqual([
+    'instances-flap: instance web-6 of web flaps',
+    'instances-stuck: instance cart-1 of cart is stuck',
+    'mass-expiry: pay has lost 2 of 2 instances to expiry',
+    'service-down: db has no healthy instance',
+    'service-removed: the last instance of mail was deregistered',
+  ]);
+  await register('cart-1 db-2 pay-3 pay-4 mail-5');
+  skipHours(0.1);
+  await pass(10);
+  expect(open()).toEqual([]);
+});
+
+it('lists unfinished work until it is finished', async () => {
+  const { call, open, pass, register, skipHours } = await monitoredCluster();
+  const drain = { service: 'web', selector: { id: 'web-2' } };
+  const keys = [
+    { key: 'web/timeout/.next', flags: 50 },
+    { namespace: 'rollcall-sync', key: 'old' },
+  ];
+  await register('web-1 web-2');
+  await call('SetPolicy', route);
+  await call('Drain', drain);
+  for (const key of keys) await call('ConfigPut', { ...key, value: Buffer.from('{"kind":"consul"}') });
+  skipHours(25);
+  await pass(40);
+  expect(open().sort()).toEqual([
+    'drain-forgotten: instance web-2 of web is still drained',
+    'release-forgotten: the setting web/timeout is still released to 50%',
+    'route-overdue: the route of web is overdue, and still in force',
+    'route-unserved: the route of web gives 10% to version v2, which has no callable instance',
+    'sync-stopped: the sync old is not running',
+  ]);
+  await call('SetPolicy', { service: 'web', route: {} });
+  await call('Undrain', drain);
+  for (const key of keys) await call('ConfigDelete', key);
+  await pass(10);
+  expect(open()).toEqual([]);
+});
+
+it('a canary, a deployment and a change of leader are no problem', async () => {
+  const { call, list, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2');
+  await register('web-3', {}, 20_000);
+  skipHours(1);
+  await call('SetPolicy', route);
+  await pass(10, usual);
+  // web-3 is killed after its replacement has started.
+  await register('web-4', { version: 'v2' });
+  await pass(30, { 'web-1': {}, 'web-2': {}, 'web-4': { version: 'v2', calls: 4 } });
+  await call('TransferLeadership', {});
+  await call('Drain', { service: 'web', selector: { id: 'web-2' } });
+  await register('web-2', { status: down });
+  await register('web-5', { status: starting });
+  await pass(30, { 'web-1': {} });
+  expect(list()).toMatchObject({ problems: [], gaps: [] });
+});
+
+it('a reader of one namespace learns nothing about another', async () => {
+  const { cluster, list, open, pass, register } = await monitoredCluster();
+  await cluster.enforce({ team: ['read service default/*'] });
+  await register('web-1');
+  await register('web-2', { status: down });
+  await register('hidden-1', { namespace: 'other' });
+  await register('hidden-2', { namespace: 'other' }, 1_000);
+  await pass(20);
+  expect(open()).toContain('instances-down: host 10.0.0.2: 2 instances of web, other/hidden are down');
+  const team = { actor: 'token:team' };
+  expect(open(team)).toEqual(['instances-down: instance web-2 of web is down']);
+  expect(list(team)).toMatchObject({ lostHosts: [], trend: [], services: [{ service: 'web' }] });
+  expect(() => list({ ...team, target: 'other/hidden' })).toThrow('no right');
+});
