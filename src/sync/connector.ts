@@ -106,6 +106,8 @@ export interface Target {
   readonly hasPureCopyOf?: boolean;
   /** For the status. */
   readonly warnings?: readonly string[];
+  /** It may serve copies that no `read` has found, so drains wait. */
+  readonly mayHideCopies?: boolean;
   /** Resolves once somebody else has changed what the last `read` saw. */
   untilChanged?(signal: AbortSignal): Promise<void>;
   /** The copies of this sync, also those that cannot be called. */

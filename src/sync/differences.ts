@@ -261,6 +261,9 @@ export class Differences {
     }
     const isComplete = isReported && !unusable.some(({ isUnreadable }) => isUnreadable);
     if (isComplete) for (const id of service.wanted.keys()) removed.add(id);
+    // An original that has moved has a copy with another id, so the former one is not merely missing.
+    const originals = new Set(first?.copies.flatMap((each) => (isUnusable(each) ? [] : each.original)));
+    for (const { id, original } of present.values()) if (original && originals.has(original)) removed.add(id);
     for (const id of wanted.keys()) removed.delete(id);
     for (const [id, { copy }] of rejected) if (wanted.get(id)?.content !== copy.content) rejected.delete(id);
     Object.assign(service, { wanted, unusable });

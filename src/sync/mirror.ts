@@ -232,10 +232,10 @@ export class Mirror {
 
   /** A drain waits for this acknowledgement. Further changes do not. */
   #scheduleAcknowledgement(): void {
-    const { clock, drainDelayMs } = this.#options;
+    const { clock, drainDelayMs, target } = this.#options;
     const { stuck, withdrawals: count } = this.#differences;
     if (count !== this.#withdrawn.count) this.#withdrawn = { count, knownMs: clock.monotonicMs() + drainDelayMs };
-    if (this.#acknowledge === undefined || stuck.some(({ copy }) => copy.isCallable)) return;
+    if (this.#acknowledge === undefined || target.mayHideCopies || stuck.some(({ copy }) => copy.isCallable)) return;
     this.#delayed.set(this.#withdrawn.knownMs, this.#acknowledge);
     this.#acknowledge = undefined;
   }

@@ -58,6 +58,8 @@ export function serviceEntry(exported: ExportedService, options: EntryOptions, w
     warn(`without DNS capture, sidecars send every connection to port ${port} to this service; set --address`);
   const named = endpoints.find((each) => isIP(each.address) === 0);
   if (named !== undefined) warn(`${named.id} has a host name, so proxyless gRPC cannot call this entry`);
+  const unlabelled = endpoints.find((each) => each.version !== '' && !labelValue.test(labelOf(each)));
+  if (unlabelled !== undefined) warn(`the version of ${unlabelled.id} is not a valid label, so no subset has it`);
   const localities = localitiesOf(endpoints, exported.instances, options.region, warn);
   return {
     apiVersion: 'networking.istio.io/v1',
@@ -74,7 +76,7 @@ export function serviceEntry(exported: ExportedService, options: EntryOptions, w
         ports: { [protocol]: each.port },
         weight: each.weight,
         ...(localities[i] && { locality: localities[i] }),
-        ...(labelValue.test(each.version) && { labels: { version: each.version } }),
+        ...(labelValue.test(labelOf(each)) && { labels: { version: labelOf(each) } }),
       })),
     },
   };
@@ -90,7 +92,14 @@ function weighted(all: readonly RoutedEndpoint[], warn: Warn): readonly RoutedEn
   const sum = called.reduce((total, { weight }) => total + weight, 0);
   // Registered weights are easier to read, and stay the same when another instance comes or goes.
   const isByWeight = called.every(({ share, weight }) => !share || Math.abs(share - (weight / sum) * 1e6) <= 1);
+  if (!isByWeight)
+    warn('under load, only ROUND_ROBIN keeps the shares of a route; see docs/guides/istio-and-linkerd.md');
   return isByWeight ? called : called.map((each) => ({ ...each, weight: each.share }));
+}
+
+/** A label cannot have the `+` of a semantic version. Helm replaces it in the same way. */
+function labelOf({ version }: RoutedEndpoint): string {
+  return version.replaceAll('+', '_');
 }
 
 function protocolOf(endpoints: readonly RoutedEndpoint[], warn: Warn): string {

@@ -32,7 +32,7 @@ export class EurekaPeers {
   get unreachable(): string | undefined {
     const hasStopped = ({ cause }: SyncError): boolean =>
       ['ECONNREFUSED', 'ENOTFOUND'].includes((cause as NodeJS.ErrnoException | undefined)?.code ?? '');
-    return [...this.#failures].find(([, { error }]) => !hasStopped(error))?.[0].url;
+    return [...this.#failures].find(([http, { error }]) => !http.isRefused && !hasStopped(error))?.[0].url;
   }
 
   /** Resolves to the results of the peers that work. Rejects if none does. */

@@ -50,6 +50,7 @@ export class EurekaTarget implements Target {
   readonly #unconfirmed = new Map<string, Copy>();
   readonly #peers: EurekaPeers;
   #heartbeatMs = 0;
+  #hasReadAll = false;
   /** The peers may differ from what the last read has found. */
   #hasChanged = false;
   #onChanged: (() => void) | undefined;
@@ -64,12 +65,19 @@ export class EurekaTarget implements Target {
     return this.#peers.warnings;
   }
 
+  /** An earlier process may have removed copies that the unreachable peer still has. */
+  get mayHideCopies(): boolean {
+    return !this.#hasReadAll;
+  }
+
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     this.#hasChanged = false;
+    const skipped = this.#peers.unreachable;
     const [rejection, ...others] = await this.#peers.onEach((http) => this.#findPaths(http, signal));
     if (rejection !== undefined && !others.includes(undefined)) throw rejection;
     const paths = [...this.#paths];
     const byPeer = await this.#peers.onEach((http) => mapConcurrently(paths, (path) => copyAt(http, path, signal)));
+    this.#hasReadAll ||= (skipped ?? this.#peers.unreachable) === undefined;
     return paths.flatMap((path, i) => {
       const found = byPeer.map((copies) => copies[i]);
       const copy = found.find((each) => each !== undefined) ?? this.#unconfirmed.get(path);

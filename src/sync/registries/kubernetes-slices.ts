@@ -5,7 +5,7 @@ import { isIP } from 'node:net';
 import type { Endpoint } from '../../client/types.ts';
 import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import { addressKeyOf } from '../../domain/routing/shared-addresses.ts';
-import type { Copy } from '../connector.ts';
+import type { Copy, RejectedCopy } from '../connector.ts';
 import { type EndpointSlice, manager, managerLabel, serviceLabel } from './kubernetes-objects.ts';
 import { transportOf } from './kubernetes-ports.ts';
 
@@ -80,13 +80,14 @@ export class OwnSlices {
    * Instances may still share a further port, such as that of their metrics. `rewrite` gets the slices that serve what
    * another slice has withdrawn. If it fails, it gets them again next time.
    */
-  async restoreShared(rewrite: (copies: readonly Copy[]) => Promise<unknown>): Promise<void> {
+  async restoreShared(rewrite: (copies: readonly Copy[]) => Promise<readonly RejectedCopy[]>): Promise<void> {
     if (this.#withdrawn.size === 0) return;
     const services = new Set(Array.from(this.#withdrawn, (each) => each.split(' ')[0]));
     const isAffected = (slice: Slice): boolean =>
       services.has(serviceOf(slice)) && servedBy(slice).some((each) => this.#withdrawn.has(each));
-    await rewrite(this.all.filter(isAffected).map(copyOf));
+    const rejected = await rewrite(this.all.filter(isAffected).map(copyOf));
     this.#withdrawn.clear();
+    for (const each of rejected.flatMap(({ copy }) => servedBy(sliceIn(copy)))) this.#withdrawn.add(each);
   }
 }
 

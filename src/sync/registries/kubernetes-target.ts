@@ -125,7 +125,7 @@ export class KubernetesTarget implements Target {
     const usable = endpoints.filter((each) => each.address === address);
     const ports = slicePorts(usable, known?.spec.ports ?? []);
     const reason = !serviceName.test(name)
-      ? 'Kubernetes allows only a-z, 0-9 and "-" in the name of a Service; use `rename`'
+      ? 'Kubernetes allows only a-z, 0-9 and "-" in the name of a Service, which must start with a letter, not end with "-", and have at most 63 characters; use `rename`'
       : family === 0
         ? `Kubernetes sends calls only to IP addresses, and it has the host name ${address}`
         : known && (this.#whyReadOnly(known) ?? whyUncalled(known, { addressType: `IPv${family}`, ports }));
@@ -224,10 +224,13 @@ export class KubernetesTarget implements Target {
     if (found !== undefined) return;
     const metadata = { name, labels: { 'app.kubernetes.io/managed-by': manager, [syncKey]: config.name } };
     const slice = sliceIn(copy);
+    const own = slice.ports[0]?.port;
+    const first = this.#configuredPort(name) ?? own;
     const ports = slice.ports.map((each, i) => ({
       ...each,
       appProtocol: standardProtocol(each.appProtocol),
-      port: (i === 0 && this.#configuredPort(name)) || each.port,
+      // A Service cannot have a number twice, so a port whose number the first one takes gets that one's number.
+      port: i === 0 ? first : each.port === first ? own : each.port,
     }));
     const body = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports, ipFamilies: [slice.addressType] } };
     await http.json({ method: 'POST', path, body, signal }, kubernetesService);

@@ -112,6 +112,8 @@ export class RemoteHttp {
   #url: string;
   /** The server that has no direct connection, and is called through the proxy of the environment. */
   #proxied: string | undefined;
+  /** The last direct connection was refused. The error of a proxy that is tried next does not say so. */
+  isRefused = false;
   #connection: { readonly value: Promise<Connection>; readonly untilMs: number } | undefined;
   #agent: { readonly value: Dispatcher; readonly settings: unknown } | undefined;
 
@@ -244,14 +246,16 @@ export class RemoteHttp {
       body: body === undefined ? null : isForm ? body.toString() : JSON.stringify(body),
       headersTimeout: waitMs + remoteHttpLimits.silentMsMax,
       bodyTimeout: waitMs + remoteHttpLimits.silentMsMax,
-    }).catch((error: NodeJS.ErrnoException) =>
-      proxy !== available && connectErrors.test(String(error.code)) ? undefined : failed(error),
-    );
+    }).catch((error: NodeJS.ErrnoException) => {
+      if (proxy === '') this.isRefused = error.code === 'ECONNREFUSED';
+      return proxy !== available && connectErrors.test(String(error.code)) ? undefined : failed(error);
+    });
     if (response === undefined) {
       this.#proxied = server;
       return this.#send(call, connection, at, onFailed);
     }
     const { body: received, headers, statusCode: status } = response;
+    if (proxy === '' || status < 300) this.isRefused = false;
     async function* chunksOf(): AsyncGenerator<Buffer> {
       const isPacked = headers['content-encoding'] === 'gzip' && headers['content-length'] !== '0' && status !== 204;
       try {

@@ -11,7 +11,11 @@ function entry(node: string, id: string, check: string = '', more: object = {}) 
 }
 type Entry = ReturnType<typeof entry>;
 
-/** Follows the catalog and health API of Consul 1.7.3, with the header by which later versions report ACL filtering. */
+/**
+ * Follows the catalog and health API of Consul 1.7.3, with the header by which later versions report ACL filtering to a
+ * token. It gives the sync fewer hints than Consul: all overviews share one index, a node's change leaves the indexes of
+ * its services alone, and the catalog spells names in another case.
+ */
 class FakeConsul {
   /** Paths that ACLs filter. */
   readonly hidden = new Set<string>();
@@ -54,11 +58,11 @@ class FakeConsul {
 
   #overview(path: string): unknown {
     const all = [...this.#services];
-    if (path === 'catalog/services') return Object.fromEntries(all.map(([name]) => [name.toUpperCase(), null]));
+    if (path === 'catalog/services') return Object.fromEntries(all.map(([name]) => [name.toUpperCase(), []]));
     if (path === 'internal/ui/services')
       return this.hasSummary && all.map(([Name, { entries }]) => ({ Name, InstanceCount: entries.length }));
     const entries = all.flatMap(([, each]) => each.entries);
-    if (path === 'catalog/nodes') return entries.map(({ Node }) => Node);
+    if (path === 'catalog/nodes') return [...new Map(entries.map(({ Node }) => [Node.Node, Node])).values()];
     return entries.flatMap(({ Checks }) => Checks).filter(({ Status }) => path === `health/state/${Status}`);
   }
 }
@@ -120,7 +124,7 @@ it('passes the datacenter, the namespace and the partition', async () => {
   );
 });
 
-it("follows a node's address, which does not change the index of its services", async () => {
+it("follows a node's address, even if the index of its services does not change", async () => {
   const instance = entry('n1', 'a');
   const consul = new FakeConsul([instance]);
   const next = await consul.follow();

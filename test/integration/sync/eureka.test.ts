@@ -184,6 +184,19 @@ describe('the target with two peers', () => {
     expect(await target.read(signal)).toMatchObject([{ service: 'cart', content: '' }]);
   });
 
+  it('after a restart, holds drains until it has read every peer', async () => {
+    const { first, urls } = await openPeers();
+    const { clock, target } = targetAt(...urls);
+    first.state = 'unreachable';
+    await target.read(signal);
+    expect(target.mayHideCopies).toBe(true);
+    first.state = 'up';
+    clock.advance(5_000);
+    await Promise.all([target.untilChanged(), target.renewal.renew([], signal)]);
+    await target.read(signal);
+    expect(target.mayHideCopies).toBe(false);
+  });
+
   it('does not wait for a stopped peer, which has lost its copies', async () => {
     const { target } = targetAt(`http://${await deadAddress()}`, await new MockEureka().listen());
     const copies = [copyIn(target, 'web')];

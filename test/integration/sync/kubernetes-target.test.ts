@@ -100,6 +100,13 @@ it('creates a Service with the configured port and the family of its instance', 
   expect(copyOf('web', original('2'))).toMatchObject({ reason: expect.stringContaining('no IPv4 address') });
 });
 
+it('swaps two ports if the second has the configured number', async () => {
+  const { copyOf, objects, target } = await mockKubernetes({}, { ports: { '*': 80 } });
+  const endpoints = [9_000, 80].map((port, i) => ({ name: `p${i}`, protocol: 'http', address: '10.0.0.1', port }));
+  await target.write([copyOf('web', { ...original('1'), endpoints })], signal);
+  expect(objects.get('services/web')?.spec).toMatchObject({ ports: [{ port: 80 }, { port: 9_000 }] });
+});
+
 it('declares gRPC in a new Service as both Istio and Linkerd understand it', async () => {
   const { copyOf, objects, target } = await mockKubernetes();
   const endpoints = [{ name: 'main', protocol: 'grpc', address: '10.0.0.1', port: 1 }];

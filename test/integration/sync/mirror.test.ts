@@ -350,6 +350,13 @@ describe('a removal', () => {
     expect(world.target.names).toEqual([]);
   });
 
+  it('is immediate if its original now has a copy with another id, even after a restart', async () => {
+    const world = await new World([]).start(['web/1']);
+    world.target.copyOf = (service) => ({ service, id: 'moved', isCallable: true, content: '' });
+    await world.list(['web/1'], 'list-after-restart');
+    expect(world.target.names).toEqual(['web/moved']);
+  });
+
   it('of the last instance is delayed and reported if it is only missing from a list', async () => {
     const world = await inStep(['web/1', 'web/2', 'db/1']);
     await world.list(['web/1']);

@@ -30,7 +30,9 @@ async function openMesh() {
 }
 
 async function percentOfV2(site: Site, host: string): Promise<number> {
-  const names = await site.sandbox.outputOf(`curl -sSf -H 'Host: ${host}' 'http://127.0.0.1/[1-1000]'`);
+  const names = await site.sandbox.outputOf(
+    `curl -sSf --no-progress-meter --parallel -H 'Host: ${host}' 'http://127.0.0.1/[1-1000]'`,
+  );
   expect(names).toMatch(/^[12]{1000}$/);
   return names.replaceAll('1', '').length / 10;
 }
@@ -46,8 +48,8 @@ it('callers in the mesh follow the sync without a failed call, and the reverse',
   );
   await calls.reach('1', '2');
   // The page says that weights and zones do not arrive.
-  expect(await percentOfV2(site, 'web.default')).toBeLessThan(65);
-  expect(await site.sandbox.outputOf('curl -sSf 127.0.0.1:15000/clusters')).toContain('10.0.0.6:8081::zone::\n');
+  const clusters = await site.sandbox.outputOf('curl -sSf 127.0.0.1:15000/clusters');
+  for (const field of ['weight::1', 'zone::']) expect(clusters).toContain(`10.0.0.6:8081::${field}\n`);
 
   await site.rollcall('route web v2=0');
   await eventually(async () => expect(await percentOfV2(site, 'web.default')).toBe(0));
@@ -79,6 +81,7 @@ it('a ServiceEntry carries a route and zones, and TCP captures only its address'
   const { site } = await openMesh();
   const { sandbox } = site;
   const apply = (args: string): Promise<string> => site.script(`rollcall export istio ${args} | kubectl apply -f -`);
+  await sandbox.outputOf(`echo ${quoted(block('apiVersion:'))} | kubectl apply -f -`);
   await site.script(block('rollcall route'));
   const percent = await eventually(() => percentOfV2(site, 'web.rollcall'));
   expect(percent).toBeGreaterThan(5);

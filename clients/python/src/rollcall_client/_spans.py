@@ -34,7 +34,11 @@ def start_span(namespace: str, service: str, target: Target) -> AttemptSpan | No
     """Returns None outside of a recorded trace."""
     trace: Any = sys.modules.get("opentelemetry.trace")
     # Another thread may still be importing the module.
-    if not hasattr(trace, "get_current_span") or not trace.get_current_span().is_recording():
+    if not hasattr(trace, "get_current_span"):
+        return None
+    parent = trace.get_current_span()
+    # A parent that has ended, or is in another process, does not record.
+    if not parent.is_recording() and not parent.get_span_context().trace_flags.sampled:
         return None
     attributes = {
         "rollcall.namespace": namespace,
@@ -45,7 +49,7 @@ def start_span(namespace: str, service: str, target: Target) -> AttemptSpan | No
     }
     span = _tracer(trace).start_span(service, attributes={key: value for key, value in attributes.items() if value})
     # Without a global provider, the result is a placeholder or the current span itself.
-    return AttemptSpan(trace, span) if span.is_recording() and span is not trace.get_current_span() else None
+    return AttemptSpan(trace, span) if span.is_recording() and span is not parent else None
 
 
 @cache
