@@ -363,6 +363,7 @@ export interface FindingList {
   readonly trend: readonly TrendPoint[];
   readonly uses: readonly CredentialUse[];
   readonly computedMs: number;
+  readonly accessRevision: number;
 }
 
 export function writeFindingList(writer: WireWriter, message: FindingList): void {
@@ -373,6 +374,7 @@ export function writeFindingList(writer: WireWriter, message: FindingList): void
   for (const item of message.trend) { writeTrendPoint(writer.beginMessage(5), item); writer.endMessage(); }
   for (const item of message.uses) { writeCredentialUse(writer.beginMessage(6), item); writer.endMessage(); }
   writer.uint(7, Math.ceil(message.computedMs));
+  writer.uint(8, message.accessRevision);
 }
 
 export function readFindingList(reader: WireReader, max: Readonly<Record<'findings' | 'gaps' | 'truncatedNamespaces' | 'members' | 'trend' | 'uses', number>>): FindingList {
@@ -383,6 +385,7 @@ export function readFindingList(reader: WireReader, max: Readonly<Record<'findin
   const $trend: FindingList['trend'][number][] = [];
   const $uses: FindingList['uses'][number][] = [];
   let $computedMs: FindingList['computedMs'] = 0;
+  let $accessRevision: FindingList['accessRevision'] = 0;
   while (reader.next()) {
     switch (reader.field) {
       case 1: if ($findings.push(readFinding(reader.message())) > max.findings) throw new WireError('too many findings', reader.offset); break;
@@ -392,10 +395,11 @@ export function readFindingList(reader: WireReader, max: Readonly<Record<'findin
       case 5: if ($trend.push(readTrendPoint(reader.message())) > max.trend) throw new WireError('too many trend', reader.offset); break;
       case 6: if ($uses.push(readCredentialUse(reader.message())) > max.uses) throw new WireError('too many uses', reader.offset); break;
       case 7: $computedMs = reader.uint(); break;
+      case 8: $accessRevision = reader.uint(); break;
       default: reader.skip();
     }
   }
-  return { findings: $findings, gaps: $gaps, truncatedNamespaces: $truncatedNamespaces, members: $members, trend: $trend, uses: $uses, computedMs: $computedMs };
+  return { findings: $findings, gaps: $gaps, truncatedNamespaces: $truncatedNamespaces, members: $members, trend: $trend, uses: $uses, computedMs: $computedMs, accessRevision: $accessRevision };
 }
 
 export interface Finding {

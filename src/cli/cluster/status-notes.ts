@@ -1,6 +1,6 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { MemberReport, ProblemsListed, TrafficPolicy } from '../../client/types.ts';
+import type { MemberReport, Problem, ProblemsListed, TrafficPolicy } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
@@ -22,15 +22,19 @@ const ownKinds: ReadonlySet<string> = new Set([
 /** The part of the members' list that `status` has not reported already. */
 export function listedNotes(
   listed: ProblemsListed | undefined,
-  problems: readonly Pick<Note, 'kind'>[],
+  problems: readonly Pick<Note, 'kind' | 'message'>[],
   notes: readonly Note[],
 ): Note[] {
-  const reported = new Set([...problems, ...notes].map(({ kind }) => kind.replace('replica-', '')));
+  const isReported = ({ kind, subject }: Problem): boolean => {
+    const name = subject.service === '' ? subject.name || subject.member : serviceText(subject);
+    const names = (message: string): boolean => ` ${message.replace(/[:,]/g, ' ')}`.includes(` ${name} `);
+    return [...problems, ...notes].some((each) => each.kind.replace('replica-', '') === kind && names(each.message));
+  };
   // A problem of a member explains the gap that it leaves.
   const gaps = problems.length === 0 && listed?.computedMs ? listed.gaps : [];
   return [
     ...openProblems(listed)
-      .filter(({ kind }) => !ownKinds.has(kind) && !reported.has(kind))
+      .filter((each) => !ownKinds.has(each.kind) && !isReported(each))
       .map(({ evidence, kind, next, title }) => ({ kind, message: evidence ? `${title}: ${evidence}` : title, next })),
     ...gaps.map((message) => ({ kind: 'gap', message, next: 'see `rollcall problems`' })),
   ];

@@ -14,7 +14,7 @@ export interface KindDescription {
   /** SERVICE, ID and MEMBER stand for the subject. */
   readonly next: string;
   /** Who sees it, if it is not about a service. Default: anybody who may read something. */
-  readonly audience?: 'operators' | 'key';
+  readonly audience?: 'administrators' | 'key' | 'operators';
 }
 
 const kind =
@@ -195,15 +195,15 @@ const security = {
   ),
   'credential-expires': warning(
     0,
-    `A token or client certificate that is in use has under 30 days, and under a quarter of its lifetime, left. A token is a notice in its last ${formatAge(t.tokenNoticeMs)}. Critical if it was in use when it expired.`,
+    `A token or client certificate that is in use has under 30 days, and under a quarter of its lifetime, left. A token is a notice in its last ${formatAge(t.tokenNoticeMs)}. Critical if it is used after its expiry.`,
     'renew it with `rollcall token renew` or `rollcall certs renew`, and give the new one to every program that uses it',
-    'operators',
+    'administrators',
   ),
   'calls-denied': warning(
     repeated,
     'A member denies calls of one identity, at least once a minute.',
     'give it a valid credential and a role (`rollcall role list`), or stop the program',
-    'operators',
+    'administrators',
   ),
   'jwt-keys-fail': warning(
     0,
@@ -238,14 +238,14 @@ const security = {
     0,
     `An agent or another client has sent a token from another machine without TLS ${recently}.`,
     'use TLS, start agents with `rollcall agent --require-tls`, and renew the tokens',
-    'operators',
+    'administrators',
   ),
 };
 
 const services = {
   'service-down': critical(
     10,
-    'A service has no callable instance, and its instances fail or have expired, or calls to it fail.',
+    `A service has no callable instance, and its instances fail or have expired within ${formatAge(t.lostServiceMs)}, or calls to it fail.`,
     explain,
   ),
   'service-removed': notice(
@@ -315,6 +315,11 @@ const calls = {
     repeated,
     `An instance gets ${t.busyCalls} calls in a minute, and ${t.outlierFactor} times as many for its weight as its called peers.`,
     `add instances to its zone, or check the keys and filters of its callers; ${explain}`,
+  ),
+  'figures-limited': notice(
+    0,
+    'The members have reached a limit of their call figures.',
+    'instances that fail or are slow are kept first; see docs/operating/limits.md',
   ),
   'xds-rejected': warning(
     0,

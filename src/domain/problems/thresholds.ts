@@ -20,6 +20,7 @@ export const thresholds = {
   stuckMs: 10 * minuteMs,
   /** A service that leaves earlier is probably a job. */
   longLivedMs: 10 * minuteMs,
+  lostServiceMs: 24 * hourMs,
   drainMs: 24 * hourMs,
   releaseMs: hourMs,
   tokenNoticeMs: 14 * 24 * hourMs,

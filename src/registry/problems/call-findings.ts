@@ -60,7 +60,7 @@ function* errorFindings(service: CalledService): Generator<Finding> {
     const outliers = instances.filter((each) => standsOut(each, usual));
     const rest = outliers.reduce(without, all);
     // With few calls for each instance, the median is 0 although all fail alike.
-    const certain = outliers.filter((each) => standsOut(each, percentOf(rest)));
+    const certain = outliers.filter((each) => isLocal(each.id) && standsOut(each, percentOf(rest)));
     for (const each of certain) {
       const evidence = `${errorsText(each)}, and ${percentText(rest)} at its peers`;
       yield* ofInstance('instances-fail-calls', service, each.id, { evidence, severity });
@@ -153,6 +153,11 @@ function busyFindings(service: CalledService, { instances }: VersionTally): Find
       const evidence = `${calls} calls in the last minute, ${Math.round(load / usualLoad)} times as many for its weight`;
       return ofInstance('instances-busy', service, id, { evidence });
     });
+}
+
+/** The errors of another cluster's instance, such as `eu/web-1`, count for the service. */
+function isLocal(id: string): boolean {
+  return !id.includes('/');
 }
 
 function isSettled({ nowMs, viewOf }: CalledService, id: string): boolean {

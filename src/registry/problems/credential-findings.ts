@@ -8,6 +8,8 @@ import { type Finding, finding, groupBy } from './finding.ts';
 
 /** A running program uses its credential more often than this, and the leader learns of it. */
 const activeMs = 120_000;
+/** An expired certificate identifies nobody, so a use this close to its expiry stands for a later one. */
+const lastCallMs = 10_000;
 /** Covers a weekly job. */
 const idleMsMax = 8 * 86_400_000;
 
@@ -24,17 +26,20 @@ export function* credentialFindings(
   for (const [name, own] of groupBy(uses, ({ identity }) => identity)) {
     const isToken = name.startsWith('token:');
     const newest = own.reduce((a, b) => (b.usedMs > a.usedMs ? b : a));
+    const latestMs = Math.max(...own.map(({ expiresMs }) => expiresMs));
     for (const use of own.filter(isNear).sort((a, b) => a.expiresMs - b.expiresMs)) {
       const { expiresMs, id, usedMs } = use;
       const validFromMs = isToken ? created.get(id) : use.validFromMs;
       const [leftMs, idleMs] = [expiresMs - nowMs, Math.max(0, nowMs - usedMs)];
-      const isReplaced = idleMs > activeMs && (newest.expiresMs || Infinity) > expiresMs;
+      // Open connections keep a certificate that was renewed on disk, and reconnect with the new one.
+      const hasSuccessor = isToken ? (newest.expiresMs || Infinity) > expiresMs : latestMs > expiresMs;
+      const isReplaced = hasSuccessor && (!isToken || idleMs > activeMs);
       if (validFromMs === undefined || isReplaced) continue;
       const dueMs = renewalMs({ expiresMs, validFromMs });
       const isInUse =
         leftMs > 0
           ? idleMs < Math.max(activeMs, Math.min(idleMsMax, dueMs))
-          : usedMs > expiresMs - activeMs && idleMs < thresholds.recentMs;
+          : usedMs > expiresMs - (isToken ? 0 : lastCallMs) && idleMs < thresholds.recentMs;
       if (!isInUse || leftMs > Math.max(dueMs, isToken ? thresholds.tokenNoticeMs : 0)) continue;
       const what = `the ${name.replace(/^\w+:/, isToken ? 'token ' : 'client certificate ')}`;
       yield finding('credential-expires', {

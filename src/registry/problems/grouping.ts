@@ -35,7 +35,7 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
 export function summaryOf(findings: readonly Finding[]): Pick<ListProblemsResponse, 'lostHosts' | 'services'> {
   const open = findings.filter(({ endedMs, target }) => endedMs === 0 && target !== '');
   const lost = groupBy(
-    open.filter((each) => each.lost),
+    open.filter((each) => each.lost && each.instance !== ''),
     ({ host, zone }) => `${host} ${zone}`,
   );
   return {

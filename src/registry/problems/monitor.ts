@@ -2,6 +2,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { inTurns } from '../../base/in-turns.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import type { Replica } from '../../core/replica/types.ts';
+import { accessRevision, accessTableName } from '../../core/state-machine/tables/access-table.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import { levelAllows } from '../../domain/feature-levels.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
@@ -78,10 +79,12 @@ export class ProblemMonitor {
     trend: [],
     uses: [],
     computedMs: 0,
+    accessRevision: 0,
   };
   /** By the monotonic clock. */
   readonly #atMs = { updated: 0, received: -Infinity, due: 0, usesDue: 0, callsSettled: 0, started: 0 };
-  #leader = '';
+  /** A new leader or feature level starts a round at once. */
+  #situation = '';
   #respondents = '';
   #timer: Timer | undefined;
 
@@ -156,10 +159,11 @@ export class ProblemMonitor {
 
   async #tick(): Promise<void> {
     const { clock, replica } = this.#options;
-    const { leader } = replica.status();
+    const { featureLevel, leader } = replica.status();
+    const situation = `${leader} ${featureLevel}`;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#atMs.due && leader === this.#leader) return;
-    this.#leader = leader;
+    if (nowMs < this.#atMs.due && situation === this.#situation) return;
+    this.#situation = situation;
     this.#atMs.due = nowMs + problemLimits.everyMs - tickMs / 2;
     this.#scan?.events.prune(clock.wallMs());
     const isShared = levelAllows(replica.state.featureLevel, 'problems');
@@ -234,6 +238,9 @@ export class ProblemMonitor {
       ...[...survey.facts.values()].flatMap(({ findings }) => findings),
       ...(isWholeCluster ? this.#comparison.findings(survey, nowMs) : []),
       ...(scanned?.findings ?? []),
+      ...(calls?.truncated
+        ? [finding('figures-limited', { title: 'some instances or versions have no call figures' })]
+        : []),
     ];
     const all = this.#tracker.next(this.#list.findings, found, (open) => this.#isKnown(open, examined), nowMs);
     const findings = mostImportant(all, problemLimits.findingsMax);
@@ -248,7 +255,15 @@ export class ProblemMonitor {
       members: vitalsOf(survey),
       trend: calls === undefined ? this.#list.trend : this.#trend(calls, findings, nowMs),
       uses: [],
-      computedMs: nowMs,
+      // Readers wait for the first list, and a cluster that has just formed is about to have a whole one.
+      computedMs:
+        isWholeCluster || this.#list.computedMs > 0 || clock.monotonicMs() - this.#atMs.started > problemLimits.everyMs
+          ? nowMs
+          : 0,
+      accessRevision: Math.max(
+        this.#list.accessRevision,
+        accessRevision(replica.state.table(accessTableName), 'changed'),
+      ),
     };
   }
 
@@ -269,7 +284,7 @@ export class ProblemMonitor {
     if (callKinds.test(kind)) return calls !== undefined && clock.monotonicMs() >= this.#atMs.callsSettled;
     const hasMissed =
       sinceMs < (this.#scan?.events.completeSinceMs ?? 0) && clock.wallMs() - sinceMs < thresholds.recentMs;
-    if (lost) return !hasMissed || replica.state.view(namespace, service, instance) !== undefined;
+    if (lost && instance !== '') return !hasMissed || replica.state.view(namespace, service, instance) !== undefined;
     return !(hasMissed && eventKinds.test(kind));
   }
 
@@ -330,6 +345,5 @@ function gapsOf({ calls, isWholeCluster, scanned, survey }: Examined, replica: R
     ...silent.map((id) => `member ${id} did not respond, so its problems and its callers' figures are missing`),
     ...(isWholeCluster ? [] : [`other members and calls are not examined${until}`]),
     ...(scanned === undefined ? ['services are not examined'] : []),
-    ...(calls?.truncated ? ['the members keep the call figures of only some instances'] : []),
   ];
 }

@@ -32,7 +32,11 @@ export class ProblemList implements ProblemsApi {
   list(target: string, caller: Caller): ListProblemsResponse {
     const access = this.#access;
     access.check('ListProblems', caller, () => (target === '' ? [] : [target]));
-    const { computedMs, members, trend, truncatedNamespaces } = this.#source.list;
+    const { accessRevision, computedMs, members, trend, truncatedNamespaces } = this.#source.list;
+    if (access.revision < accessRevision) {
+      const gaps = ['this member has not loaded the latest permissions; try another member'];
+      return { problems: [], services: [], lostHosts: [], members: [], trend: [], gaps, computedMs: 0 };
+    }
     const reader = access.enforcement === 'on' ? `${access.revision} ${caller.actor}` : '';
     const view = this.#view(
       `${target} ${reader}`,
@@ -68,8 +72,7 @@ export class ProblemList implements ProblemsApi {
     if (target !== '' || access.enforcement !== 'on') return access.sees(caller, target);
     const { audience } = descriptionOf(kind);
     if (audience === 'key') return access.may(caller.actor, 'read', name, 'key');
-    return (
-      audience === undefined || access.sees(caller, '*') || (kind === 'credential-expires' && name === caller.actor)
-    );
+    if (audience !== 'administrators') return audience === undefined || access.sees(caller, '*');
+    return access.may(caller.actor, 'admin', '*') || (kind === 'credential-expires' && name === caller.actor);
   }
 }

@@ -28,6 +28,8 @@ export interface InspectedService {
   readonly losses: readonly Recorded<Loss>[];
   readonly flaps: readonly Recorded<Flaps>[];
   readonly wasRemoved: boolean;
+  /** The open finding that the service has expired. It outlasts the records of the single losses. */
+  readonly expiry: Finding | undefined;
   readonly drainedHosts: ReadonlyMap<string, unknown>;
   readonly nowMs: number;
 }
@@ -97,7 +99,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
 }
 
 function* ofWhole(
-  { calls, state, target, wasRemoved }: InspectedService,
+  { calls, expiry, nowMs, state, target, wasRemoved }: InspectedService,
   tally: Tally,
   lost: number,
   reason: string | undefined,
@@ -117,12 +119,22 @@ function* ofWhole(
   const evidence = [states || 'none is registered', down > 0 && reason, ofCalls].filter(Boolean).join('; ');
   if (expired >= 2 && expired > registered) {
     yield finding('mass-expiry', {
+      lost: true,
       target,
       evidence,
       title: `${name} has lost ${expired} of ${expired + registered} instances to expiry`,
     });
   } else if (callable === 0 && (down + expired > 0 || ofCalls !== undefined)) {
-    yield finding('service-down', { target, evidence, title: `${name} has no healthy instance` });
+    yield finding('service-down', {
+      target,
+      lost: expired > 0 || expiry !== undefined,
+      evidence,
+      title: `${name} has no healthy instance`,
+    });
+  } else if (registered === 0 && expiry !== undefined && nowMs - expiry.sinceMs < thresholds.lostServiceMs) {
+    const { namespace, service } = namesOf(target);
+    const [drain] = drainsOf(state().table(drainTableName), namespace, service);
+    if (drain === undefined) yield expiry;
   } else if (registered === 0 && wasRemoved) {
     yield finding('service-removed', { target, evidence, title: `the last instance of ${name} was deregistered` });
   }

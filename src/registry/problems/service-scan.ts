@@ -43,7 +43,12 @@ export class ServiceScan {
     const missing = servicesWithMissing(state().table(missingTableName), problemLimits.findingsMax).map(serviceTarget);
     const failing = [...calls].flatMap(([target, tally]) => (failsTooOften(tally) ? target : []));
     const emptied = [...removals.keys()].filter((target) => isEmpty(state(), target));
-    const due = new Set([...this.#open, ...losses.keys(), ...emptied, ...missing, ...failing]);
+    const expiries = new Map(
+      listed
+        .filter(({ endedMs, instance, lost }) => lost && instance === '' && endedMs === 0)
+        .map((each) => [each.target, each]),
+    );
+    const due = new Set([...expiries.keys(), ...this.#open, ...losses.keys(), ...emptied, ...missing, ...failing]);
     const drainedHosts = hostDrains(state().table(drainTableName));
     const { revision } = state().position;
     const collected = new Collected();
@@ -57,6 +62,7 @@ export class ServiceScan {
       const recent = {
         losses: losses.get(target) ?? [],
         flaps: flaps.get(target) ?? [],
+        expiry: expiries.get(target),
         wasRemoved: removals.has(target),
       };
       const own = isDue

@@ -67,7 +67,7 @@ describe('the command line and a real member', () => {
       consistency: 'linearizable',
       instances: [{ id: 'web-1', version: '1.2.3', weight: 0, zone: 'z', leaseId: 0, status: 'up' }],
     });
-    expect((await cli('services', '--prefix', 'we')).stdout).toMatch(/\nweb +1 +\d+\n$/);
+    expect((await cli('services', '--prefix', 'we')).stdout).toMatch(/\nweb +1 +\d+ +\w.*\n$/);
     expect((await cli('deregister', 'web', '--id', 'web-1', '--incarnation', '999')).exitCode).toBe(exitCodes.conflict);
     expect((await cli('deregister', 'web', '--id', 'web-1')).stdout).toMatch(/^deregistered web\/web-1/);
     const absent = await cli('deregister', 'web', '--id', 'web-1');

@@ -37,7 +37,7 @@ describe('a command', () => {
     ['ROLLCALL_TOKEN', [], { ROLLCALL_TOKEN: 'of-the-text', ROLLCALL_TOKEN_FILE: '' }, 'of-the-text'],
   ])('sends the token from %s', async (_, args, environment, token) => {
     const { stderr, stdout } = await run(['services', ...args], environment);
-    expect(seen).toEqual([`Bearer ${token}`]);
+    expect([...new Set(seen)]).toEqual([`Bearer ${token}`]);
     expect(stdout + stderr).not.toContain(token);
   });
 

@@ -32,6 +32,7 @@ describe('a table', () => {
         if (method === 'discover') return v1.DiscoverResponse.encode({ header, known: true, instances });
         if (method === 'listServices') return v1.ListServicesResponse.encode({ header, services });
         if (method === 'status') return v1.StatusResponse.encode(status());
+        if (method === 'listProblems') return v1.ListProblemsResponse.encode({ computedMs: 1 });
         return v1.ListMembersResponse.encode({ membership: { clusterId: 'c1', members: recorded } });
       },
     });

@@ -116,7 +116,8 @@ describe('top', () => {
   beforeEach(async () => {
     responses = 0;
     member = await FakeMember.start({
-      unary: () => {
+      unary: (method) => {
+        if (method !== 'status') return { reason: 'UNKNOWN_METHOD' };
         responses++;
         revision += 1_000;
         const members = [{ memberId: 'a', clientAddress: member.address, reachable: true }];

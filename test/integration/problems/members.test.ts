@@ -59,8 +59,18 @@ it('warns of a token that is in use, until its successor is', async () => {
   await pass(10);
   expect(open()).toEqual(['credential-expires: the token billing has expired']);
   await call('CreateToken', { name: 'billing', sha256: hashOfToken('new'), ttlMs: 90 * dayMs, renew: true });
+  skipHours(0.05);
   await use('new');
   expect(open()).toEqual([]);
+});
+
+it('shows problems of credentials only to administrators', async () => {
+  const { cluster, facts, open, pass } = await monitoredCluster();
+  await cluster.enforce({ dashboard: ['read service *'] });
+  facts.set('a', { findings: [finding('plaintext-tokens', { title: 'of billing' })] });
+  await pass(10);
+  expect(open()).toContain('plaintext-tokens: of billing');
+  expect(open({ actor: 'token:dashboard' })).toEqual([expect.stringMatching(/^permissions-volatile/)]);
 });
 
 it('during an upgrade, each member examines the services and says what it lacks', async () => {

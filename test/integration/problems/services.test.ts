@@ -71,8 +71,11 @@ it('lists services that are down, expired or removed, and instances that flap or
     'service-down: db has no healthy instance',
     'service-removed: the last instance of mail was deregistered',
   ]);
-  await register('cart-1 db-2 pay-3 pay-4 mail-5');
-  skipHours(0.1);
+  await register('cart-1 db-2 mail-5');
+  skipHours(1);
+  await pass(10);
+  expect(open()).toEqual(['mass-expiry: pay has lost 2 of 2 instances to expiry']);
+  await register('pay-3 pay-4');
   await pass(10);
   expect(open()).toEqual([]);
 });

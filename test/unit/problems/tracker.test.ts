@@ -32,6 +32,7 @@ it.each([1, 256])('one namespace cannot crowd out another with ids of %d charact
     trend: [],
     uses: [],
     computedMs: 1,
+    accessRevision: 0,
   });
   expect(bytes.length).toBeLessThan(findingBytesMax);
   expect(listMessage.decode(bytes).findings).toHaveLength(findings.length);
