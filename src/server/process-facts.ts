@@ -44,10 +44,10 @@ export class ProcessFacts {
     const read = (): void => {
       const { clientAuthorities, memberAuthorities } = files.material;
       this.#authorities = Array.from(new Set([...memberAuthorities, ...clientAuthorities]), (pem) => {
-        const { fingerprint256: fingerprint, subject = '', validFrom, validTo } = new X509Certificate(pem);
+        const { fingerprint256: fingerprint, subject, validFrom, validTo } = new X509Certificate(pem);
         return {
           fingerprint,
-          subject: subject.replaceAll('\n', ', '),
+          subject: (subject || 'without a name').replaceAll('\n', ', '),
           validFromMs: Date.parse(validFrom),
           expiresMs: Date.parse(validTo),
         };

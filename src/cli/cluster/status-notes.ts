@@ -14,9 +14,24 @@ export type Note = JsonFields<'rollcall.status.v1'>['notes'][number];
 
 /** `status` has always reported these itself, at once and also of older members. The list would only repeat them late. */
 const ownKinds: ReadonlySet<string> = new Set([
-  ...['no-leader', 'several-clusters', 'even-voters', 'versions-differ', 'silent', 'not-ready', 'fenced', 'not-joined'],
-  ...['disk-nearly-full', 'writes-limited', 'memory-nearly-full', 'memory-limited', 'certificate-expires'],
-  ...['backup-failed', 'route-overdue', 'instance-omitted', 'check-limited', 'permissions-off'],
+  'no-leader',
+  'several-clusters',
+  'even-voters',
+  'versions-differ',
+  'silent',
+  'not-ready',
+  'fenced',
+  'not-joined',
+  'disk-nearly-full',
+  'writes-limited',
+  'memory-nearly-full',
+  'memory-limited',
+  'certificate-expires',
+  'backup-failed',
+  'route-overdue',
+  'instance-omitted',
+  'check-limited',
+  'permissions-off',
 ]);
 
 /** The part of the members' list that `status` has not reported already. */

@@ -1,4 +1,4 @@
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../registry-types.ts';
 
 export interface ProblemsOptions extends CallOptions {
   /** The namespace of `service`. */

@@ -21,9 +21,24 @@ export const problemLimits = {
 } as const;
 
 const empty = {
-  ...{ member: '', target: '', instance: '', version: '', host: '', zone: '', name: '', title: '', evidence: '' },
-  ...{ reporter: '', suspectsHost: false, suspectsZone: false, suspectsVersion: false, lost: false },
-  ...{ usualUs: 0, sinceMs: 0, endedMs: 0, recurrences: 0 },
+  member: '',
+  target: '',
+  instance: '',
+  version: '',
+  host: '',
+  zone: '',
+  name: '',
+  title: '',
+  evidence: '',
+  reporter: '',
+  suspectsHost: false,
+  suspectsZone: false,
+  suspectsVersion: false,
+  lost: false,
+  usualUs: 0,
+  sinceMs: 0,
+  endedMs: 0,
+  recurrences: 0,
 };
 
 export function finding(kind: ProblemKind, fields: Partial<Finding>): Finding {

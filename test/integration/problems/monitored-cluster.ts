@@ -23,8 +23,7 @@ export interface Load {
   readonly version?: string;
 }
 
-/** Three members on virtual time, each with its list of problems. An id such as `web-3` runs on the host 10.0.0.3. */
-export async function monitoredCluster(options: ConsulClusterOptions = {}) {
+async function startMonitors(options: ConsulClusterOptions) {
   const cluster = await ConsulCluster.started(options);
   const facts = new Map<string, Partial<OwnFacts>>();
   const lists = new Map<string, ProblemList>();
@@ -48,7 +47,12 @@ export async function monitoredCluster(options: ConsulClusterOptions = {}) {
     await cluster.stop();
     expect(errors).toEqual([]);
   });
+  return { cluster, facts, lists, servicesOf };
+}
 
+/** Three members on virtual time, each with its list of problems. An id such as `web-3` runs on the host 10.0.0.3. */
+export async function monitoredCluster(options: ConsulClusterOptions = {}) {
+  const { cluster, facts, lists, servicesOf } = await startMonitors(options);
   /** Calls a method through a follower. */
   const call = (name: string, request: object): Promise<unknown> => {
     const method = allMethods.find((each) => each.name === name);
