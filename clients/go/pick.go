@@ -133,6 +133,11 @@ func (c *Client) firstAttempt(ctx context.Context, query routing.Query) (attempt
 	target := f.service.Pick(now, nil)
 	if target == nil {
 		f.service.Missed()
+		// The HTTP client never sees this call, so no other span records it.
+		if tracer := c.config.Tracer; tracer != nil {
+			_, end := tracer(ctx, query.Namespace, query.Service, Target{})
+			end("NOT_CALLABLE")
+		}
 		return attempt{}, f.service.Problem()
 	}
 	return attempt{f.service, target, now}, nil

@@ -29,3 +29,15 @@ func TestEachAttemptHasASpan(t *testing.T) {
 		Equal(t, ended, "default web a v1 UNAVAILABLE\ndefault web b v1 \n")
 	})
 }
+
+func TestACallWithoutAnInstanceHasASpan(t *testing.T) {
+	var ended string
+	tracer := func(ctx context.Context, _, service string, _ Target) (context.Context, func(string)) {
+		return ctx, func(errorType string) { ended += service + " " + errorType }
+	}
+	scripted(t, Config{Tracer: tracer}, func(t *testing.T, n *Network, c *Client) {
+		web := httpClient(n, c, nil, Answer("one", 1), "http https")
+		Equal(t, errorOf(web.Get("http://web/")) != nil, true)
+		Equal(t, ended, "web NOT_CALLABLE")
+	})
+}

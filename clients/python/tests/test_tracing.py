@@ -12,7 +12,7 @@ from opentelemetry import trace
 from scripted import TIMEOUT, Cluster, batch, serve
 from senders import Connect
 
-from rollcall_client import Client
+from rollcall_client import Client, NoInstanceError
 
 
 class Span(trace.NonRecordingSpan):
@@ -51,6 +51,13 @@ def test_each_attempt_has_a_span(cluster: Cluster, backend: Backend, connect: Co
     ]
     assert not parent.attributes
     assert trace.get_current_span() is parent
+
+
+def test_a_call_without_an_instance_has_a_span(cluster: Cluster, client: Client, parent: Span) -> None:
+    serve(cluster)
+    with pytest.raises(NoInstanceError):
+        client.pick("web")
+    assert [(each["rollcall.service"], each["error.type"]) for each in parent.children] == [("web", "NOT_CALLABLE")]
 
 
 def test_a_pick_has_a_span_only_within_a_trace(cluster: Cluster, client: Client, parent: Span) -> None:

@@ -54,6 +54,9 @@ class Feed:
             if server := self._balancer.pick(now):
                 return server
             self._count("", 0, failed=True)
+        # The HTTP client never sees this call, so no other span records it.
+        if span := start_span(self.query.namespace, self.service, None):
+            span.fail("NOT_CALLABLE")
         why = (self.answer and self.answer.why_empty) or f"see `rollcall explain {self.service}`"
         raise NoInstanceError(f"cannot call {self.service}: {why}")
 

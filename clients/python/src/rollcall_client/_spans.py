@@ -24,13 +24,18 @@ class AttemptSpan:
         self._scope.__exit__(None, None, None)
 
     def end(self, outcome: Outcome) -> None:
-        if outcome is not Outcome.SUCCESS:
-            self._span.set_attribute("error.type", outcome.name)
-            self._span.set_status(self._trace.Status(self._trace.StatusCode.ERROR))
+        if outcome is Outcome.SUCCESS:
+            self._span.end()
+        else:
+            self.fail(outcome.name)
+
+    def fail(self, error_type: str) -> None:
+        self._span.set_attribute("error.type", error_type)
+        self._span.set_status(self._trace.Status(self._trace.StatusCode.ERROR))
         self._span.end()
 
 
-def start_span(namespace: str, service: str, target: Target) -> AttemptSpan | None:
+def start_span(namespace: str, service: str, target: Target | None) -> AttemptSpan | None:
     """Returns None outside of a recorded trace."""
     trace: Any = sys.modules.get("opentelemetry.trace")
     # Another thread may still be importing the module.
@@ -43,9 +48,9 @@ def start_span(namespace: str, service: str, target: Target) -> AttemptSpan | No
     attributes = {
         "rollcall.namespace": namespace,
         "rollcall.service": service,
-        "rollcall.instance.id": target.id,
-        "rollcall.instance.version": target.version,
-        "rollcall.instance.zone": target.zone,
+        "rollcall.instance.id": target and target.id,
+        "rollcall.instance.version": target and target.version,
+        "rollcall.instance.zone": target and target.zone,
     }
     span = _tracer(trace).start_span(service, attributes={key: value for key, value in attributes.items() if value})
     # Without a global provider, the result is a placeholder or the current span itself.

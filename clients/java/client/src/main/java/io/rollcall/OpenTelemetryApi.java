@@ -1,8 +1,11 @@
 package io.rollcall;
 
 import java.lang.System.Logger.Level;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.VarHandle;
 import java.lang.reflect.Method;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Supplier;
 
 /**
@@ -16,7 +19,7 @@ final class OpenTelemetryApi implements CallTracer {
   /** Null without opentelemetry-api. */
   static final OpenTelemetryApi LIBRARY = load("io.opentelemetry.");
 
-  private final Method global;
+  private final Supplier<Object> global;
   private final Method getTracer;
   private final Method currentContext;
   private final Method with;
@@ -37,7 +40,7 @@ final class OpenTelemetryApi implements CallTracer {
     Class<?> builder = Class.forName(prefix + "api.trace.SpanBuilder");
     Class<?> status = Class.forName(prefix + "api.trace.StatusCode");
     Class<?> context = Class.forName(prefix + "context.Context");
-    global = getterOf(Class.forName(prefix + "api.GlobalOpenTelemetry"));
+    global = globalOf(prefix);
     getTracer = Class.forName(prefix + "api.OpenTelemetry").getMethod("getTracer", String.class);
     currentContext = context.getMethod("current");
     with = context.getMethod("with", Class.forName(prefix + "context.ImplicitContextKeyed"));
@@ -64,7 +67,7 @@ final class OpenTelemetryApi implements CallTracer {
 
   @Override
   public Span current() {
-    return current(() -> call(global, null));
+    return current(global);
   }
 
   private Span current(Supplier<Object> sdk) {
@@ -93,12 +96,20 @@ final class OpenTelemetryApi implements CallTracer {
     }
   }
 
-  /** Avoids {@code get} if possible, after which the program cannot set a global SDK. */
-  private static Method getterOf(Class<?> global) throws NoSuchMethodException {
+  /** Avoids {@code get}, after which the program cannot set a global SDK. */
+  private static Supplier<Object> globalOf(String prefix) throws ReflectiveOperationException {
+    Class<?> global = Class.forName(prefix + "api.GlobalOpenTelemetry");
     try {
-      return global.getMethod("getOrNoop");
-    } catch (NoSuchMethodException e) {
-      return global.getMethod("get");
+      Method getOrNoop = global.getMethod("getOrNoop");
+      return () -> call(getOrNoop, null);
+    } catch (NoSuchMethodException older) {
+      // These versions have no other way to look without setting it.
+      Class<?> type = Class.forName(prefix + "api.OpenTelemetry");
+      Object noop = type.getMethod("noop").invoke(null);
+      VarHandle field =
+          MethodHandles.privateLookupIn(global, MethodHandles.lookup())
+              .unreflectVarHandle(global.getDeclaredField("globalOpenTelemetry"));
+      return () -> Objects.requireNonNullElse(field.getVolatile(), noop);
     }
   }
 

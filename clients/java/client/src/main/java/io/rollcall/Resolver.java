@@ -101,6 +101,7 @@ final class Resolver {
     Balancer.Node node = balancer.pick(any -> true);
     if (node == null) {
       countMiss();
+      Spans.recordMiss(parent, service);
       throw whyEmpty();
     }
     return new Pick(this, node, null, parent);

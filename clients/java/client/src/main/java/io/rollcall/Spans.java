@@ -2,6 +2,7 @@ package io.rollcall;
 
 import io.rollcall.CallTracer.Span;
 import java.util.HashMap;
+import java.util.Map;
 
 /** The spans of attempts. A span is null outside of a trace. */
 final class Spans {
@@ -29,6 +30,15 @@ final class Spans {
     attributes.put("rollcall.instance.zone", instance.zone());
     attributes.values().removeIf(String::isEmpty);
     return parent.child(service.name(), attributes);
+  }
+
+  /** The HTTP client never sees a call without an instance, so no other span records it. */
+  static void recordMiss(Span parent, CallReporter.Service service) {
+    if (parent != null) {
+      var names =
+          Map.of("rollcall.namespace", service.namespace(), "rollcall.service", service.name());
+      parent.child(service.name(), names).end("NOT_CALLABLE");
+    }
   }
 
   /** Makes the span current, until the result is run. */
