@@ -30,8 +30,10 @@ export function addIstioCommand(parent: Command, io: CliIo): void {
         'route. If there are none, it prints nothing and exits with 3, so that the previous entry stays.',
     )
     .option('--host <name>', 'the name that programs in the mesh call (default: SERVICE.rollcall)')
-    .option('--port <number>', "the port that they call (default: 80; for TCP, the instances' port)", (text) =>
-      parseInteger(text, 1),
+    .option(
+      '--port <number>',
+      "the port that they call (default: 80; for TLS, 443; for TCP, the instances' port)",
+      (text) => parseInteger(text, 1),
     )
     .option('--address <ip>', 'the virtual address that they call; it tells TCP services on one port apart')
     .option('--region <name>', 'the region of instances that have none')

@@ -53,7 +53,8 @@ export function serviceEntry(exported: ExportedService, options: EntryOptions, w
   const namesHost = namedProtocols.has(protocol);
   const dnsName = dnsNameOf(exported, options.host === undefined ? warn : undefined);
   const { address, host = `${dnsName}.rollcall`, name = dnsName } = options;
-  const port = options.port ?? (namesHost ? 80 : commonPort(endpoints));
+  const usualPort = protocol === 'https' || protocol === 'tls' ? 443 : 80;
+  const port = options.port ?? (namesHost ? usualPort : commonPort(endpoints));
   if (!namesHost && address === undefined)
     warn(`without DNS capture, sidecars send every connection to port ${port} to this service; set --address`);
   const named = endpoints.find((each) => isIP(each.address) === 0);

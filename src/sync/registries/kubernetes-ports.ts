@@ -19,6 +19,22 @@ export function standardProtocol(appProtocol: string): string {
   return ['grpc', 'h2c', 'http2'].includes(appProtocol) ? 'kubernetes.io/h2c' : appProtocol;
 }
 
+/** Whether a mesh that obeys the Service's port would speak something else than the instance does. */
+export function contradicts(declared: Port, served: Port): boolean {
+  const kindOf = ({ appProtocol }: Port): string | undefined => {
+    const name = standardProtocol(appProtocol).replace('kubernetes.io/', '');
+    return ['http', 'ws'].includes(name)
+      ? 'http'
+      : ['https', 'wss', 'tls', 'grpcs'].includes(name)
+        ? 'tls'
+        : name === 'h2c'
+          ? name
+          : undefined;
+  };
+  const [wanted, given] = [kindOf(declared), kindOf(served)];
+  return declared.name === served.name && wanted !== undefined && given !== undefined && wanted !== given;
+}
+
 function isForMonitoring({ name }: Port): boolean {
   return /(?:^|-)(?:metrics|prometheus|exporter|monitoring|healthz?)(?:-|$)/.test(name);
 }

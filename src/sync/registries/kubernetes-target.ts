@@ -18,12 +18,13 @@ import {
   manager,
   managerLabel,
   pathOf,
+  type Port,
   type Selection,
   type Service,
   serviceLabel,
   watchObjects,
 } from './kubernetes-objects.ts';
-import { slicePorts, standardProtocol } from './kubernetes-ports.ts';
+import { contradicts, slicePorts, standardProtocol } from './kubernetes-ports.ts';
 import { copyOf, OwnSlices, serviceOf, type Slice, sliceIn } from './kubernetes-slices.ts';
 import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
 
@@ -54,18 +55,25 @@ export class KubernetesTarget implements Target {
   }
 
   get warnings(): readonly string[] {
-    const served = new Map<string, Set<string>>();
+    const served = new Map<string, Map<string, Port>>();
     for (const slice of this.#slices.all) {
-      const names = served.get(serviceOf(slice)) ?? new Set<string>();
-      for (const { name } of slice.ports) names.add(name);
-      served.set(serviceOf(slice), names);
+      const distinct = served.get(serviceOf(slice)) ?? new Map<string, Port>();
+      for (const port of slice.ports) distinct.set(`${port.name} ${port.appProtocol}`, port);
+      served.set(serviceOf(slice), distinct);
     }
-    return [...served].flatMap(([name, names]) => {
+    return [...served].flatMap(([name, distinct]) => {
+      const own = [...distinct.values()];
       const service = this.#services.get(name);
       const ports = service?.spec.ports ?? [];
       const warnings = ports
-        .filter((port) => !names.has(port.name))
+        .filter((port) => own.every((each) => each.name !== port.name))
         .map((port) => `no copy serves the port ${port.name} of the Service ${name}; add an endpoint of that name`);
+      for (const port of ports) {
+        const other = own.find((each) => contradicts(port, each));
+        const what = `the Service ${name} declares ${port.appProtocol}, but a copy speaks ${other?.appProtocol}`;
+        if (other !== undefined)
+          warnings.push(`${what}; change its \`appProtocol\`, or give each protocol its own endpoint and port`);
+      }
       const number = this.#configuredPort(name);
       if (service && this.#isOwn(service) && number !== undefined && number !== ports[0]?.port)
         warnings.push(`\`ports\` applies only to new Services; change the port of ${name} to ${number} with kubectl`);

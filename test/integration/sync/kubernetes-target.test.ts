@@ -107,6 +107,20 @@ it('swaps two ports if the second has the configured number', async () => {
   expect(objects.get('services/web')?.spec).toMatchObject({ ports: [{ port: 80 }, { port: 9_000 }] });
 });
 
+it.each([
+  ['https', 1],
+  ['grpc', 1],
+  ['ws', 0],
+  ['tcp', 0],
+])('a copy with %s behind an HTTP port has %d warnings', async (protocol, count) => {
+  const { copyOf, target } = await mockKubernetes({ web: { ports: [{ name: 'main', appProtocol: 'http' }] } });
+  await target.write(
+    [copyOf('web', { ...original('1'), endpoints: [{ name: 'main', protocol, address: '10.0.0.1', port: 1 }] })],
+    signal,
+  );
+  expect(target.warnings).toHaveLength(count);
+});
+
 it('declares gRPC in a new Service as both Istio and Linkerd understand it', async () => {
   const { copyOf, objects, target } = await mockKubernetes();
   const endpoints = [{ name: 'main', protocol: 'grpc', address: '10.0.0.1', port: 1 }];

@@ -28,6 +28,7 @@ it.each([
 it.each([
   ['ws', 'HTTP', 80],
   ['h2c', 'HTTP2', 80],
+  ['https', 'HTTPS', 443],
   ['postgres', 'TCP', 5_432],
   ['mongo', 'MONGO', 5_432],
 ])('%s becomes %s on port %d', (given, protocol, number) => {
