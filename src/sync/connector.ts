@@ -116,6 +116,8 @@ export interface Target {
   copyOf(service: string, original: Original, from: string): Copy | Unusable;
   /** Combines the copies of two originals that have the same id here. Absent: the second one is left out. */
   merge?(first: Copy, second: Copy): Copy;
+  /** Those of a service's uncallable copies that must not exist beside the others. */
+  harmful?(copies: readonly Copy[]): readonly Copy[];
   /** Creates or changes copies, and nothing else. */
   write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;
   remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;

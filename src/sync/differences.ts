@@ -41,13 +41,15 @@ interface Mirrored {
   readonly removed: Set<string>;
   /** Rejected removals, which are not tried again until the target is read again. */
   readonly stuck: Map<string, RejectedCopy>;
+  /** Ids of the originals that can be copied. */
+  originals: ReadonlySet<string | undefined>;
   created: number;
 }
 
 /** Diffs the source against the target incrementally, in time proportional to the changes. */
 export class Differences {
   readonly #names: ServiceNames;
-  readonly #target: Pick<Target, 'copyOf' | 'hasPureCopyOf' | 'merge'>;
+  readonly #target: Pick<Target, 'copyOf' | 'harmful' | 'hasPureCopyOf' | 'merge'>;
   /** By the name in the target. */
   readonly #services = new Map<string, Mirrored>();
   /** The names of services that may differ. */
@@ -55,7 +57,7 @@ export class Differences {
   #copies = 0;
   #withdrawals = 0;
 
-  constructor(names: ServiceNames, target: Pick<Target, 'copyOf' | 'hasPureCopyOf' | 'merge'>) {
+  constructor(names: ServiceNames, target: Pick<Target, 'copyOf' | 'harmful' | 'hasPureCopyOf' | 'merge'>) {
     this.#names = names;
     this.#target = target;
   }
@@ -211,6 +213,11 @@ export class Differences {
     });
   }
 
+  /** Whether the original of an unwanted copy still exists, for example at another address. */
+  isSuperseded({ original, service }: Copy): boolean {
+    return original !== undefined && this.#service(service).originals.has(original);
+  }
+
   /** @returns The copies that are gone. */
   removed(copies: readonly Copy[], rejections: readonly RejectedCopy[]): readonly Copy[] {
     for (const each of rejections) {
@@ -228,7 +235,7 @@ export class Differences {
     let service = this.#services.get(name);
     if (service === undefined) {
       const maps = { found: new Map(), wanted: new Map(), present: new Map(), rejected: new Map() };
-      service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), created: 0 };
+      service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), originals: new Set(), created: 0 };
       this.#services.set(name, service);
     }
     return service;
@@ -259,11 +266,14 @@ export class Differences {
       else if (this.#target.merge) wanted.set(each.id, this.#target.merge(known, each));
       else unusable.push({ ...each, reason: 'another instance has the same id' });
     }
+    for (const { id } of this.#target.harmful?.([...wanted.values()]) ?? []) {
+      wanted.delete(id);
+      removed.add(id);
+    }
     const isComplete = isReported && !unusable.some(({ isUnreadable }) => isUnreadable);
     if (isComplete) for (const id of service.wanted.keys()) removed.add(id);
-    // An original that has moved has a copy with another id, so the former one is not merely missing.
-    const originals = new Set(first?.copies.flatMap((each) => (isUnusable(each) ? [] : each.original)));
-    for (const { id, original } of present.values()) if (original && originals.has(original)) removed.add(id);
+    service.originals = new Set(first?.copies.flatMap((each) => (isUnusable(each) ? [] : each.original)));
+    for (const copy of present.values()) if (this.isSuperseded(copy)) removed.add(copy.id);
     for (const id of wanted.keys()) removed.delete(id);
     for (const [id, { copy }] of rejected) if (wanted.get(id)?.content !== copy.content) rejected.delete(id);
     Object.assign(service, { wanted, unusable });

@@ -50,11 +50,8 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
       .orphans()
       .filter(({ service }) => names.mayGive(service))
       .flatMap(({ missing, removed }) => [...missing, ...removed]);
-    // An original whose address has changed may have a copy with a new id, which replaces the former one.
-    const originalOf = ({ original, service }: Copy): string => JSON.stringify([service, original]);
-    const updated = new Set(written.map(originalOf));
-    const orphans = unwanted.filter((copy) => !updated.has(originalOf(copy)));
-    const due = unwanted.filter((copy) => prunes || updated.has(originalOf(copy)));
+    const orphans = unwanted.filter((copy) => !differences.isSuperseded(copy));
+    const due = unwanted.filter((copy) => prunes || differences.isSuperseded(copy));
     if (due.length > 0 && !options.isDryRun) await removeAll(target, due, signal);
     warnings.push(...(target.warnings ?? []));
     return { written, unchanged: differences.wanted - changed.length, orphans, leftOut: differences.leftOut, warnings };

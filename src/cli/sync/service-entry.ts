@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
+import { isLoopback } from '../../base/net/loopback.ts';
 import type { RoutedEndpoint } from '../../client/traffic/traffic-types.ts';
 import type { Instance } from '../../client/types.ts';
 import { priorities } from '../../domain/routing/routing.ts';
@@ -59,6 +60,10 @@ export function serviceEntry(exported: ExportedService, options: EntryOptions, w
     warn(`without DNS capture, sidecars send every connection to port ${port} to this service; set --address`);
   const named = endpoints.find((each) => isIP(each.address) === 0);
   if (named !== undefined) warn(`${named.id} has a host name, so proxyless gRPC cannot call this entry`);
+  const local = endpoints.find((each) => isLoopback(each.address));
+  if (local !== undefined) warn(`${local.id} has a loopback address, so each pod would call itself`);
+  if (new Set(endpoints.map((each) => each.name)).size > 1)
+    warn('the first endpoints of the instances have different names; choose an --endpoint');
   const unlabelled = endpoints.find((each) => each.version !== '' && !labelValue.test(labelOf(each)));
   if (unlabelled !== undefined) warn(`the version of ${unlabelled.id} is not a valid label, so no subset has it`);
   const localities = localitiesOf(endpoints, exported.instances, options.region, warn);

@@ -133,7 +133,7 @@ export class KubernetesTarget implements Target {
     const usable = endpoints.filter((each) => each.address === address);
     const ports = slicePorts(usable, known?.spec.ports ?? []);
     const reason = !serviceName.test(name)
-      ? 'Kubernetes allows only a-z, 0-9 and "-" in the name of a Service, which must start with a letter, not end with "-", and have at most 63 characters; use `rename`'
+      ? 'the name of a Service has up to 63 of a-z, 0-9 and inner "-", and starts with a letter; use `rename`'
       : family === 0
         ? `Kubernetes sends calls only to IP addresses, and it has the host name ${address}`
         : known && (this.#whyReadOnly(known) ?? whyUncalled(known, { addressType: `IPv${family}`, ports }));
@@ -153,6 +153,14 @@ export class KubernetesTarget implements Target {
     const slice = sliceIn(first);
     const further = sliceIn(second).ports.filter(({ name }) => slice.ports.every((port) => port.name !== name));
     return copyOf({ ...slice, ports: [...slice.ports, ...further] });
+  }
+
+  /** Istio keeps one endpoint for each IP address, even an unready one, which would hide a ready one at another port. */
+  harmful(copies: readonly Copy[]): readonly Copy[] {
+    const addressOf = (copy: Copy): string | undefined => sliceIn(copy).endpoints[0]?.addresses[0];
+    const unready = copies.filter(({ isCallable }) => !isCallable);
+    const ready = new Set(unready.length === 0 ? [] : copies.filter(({ isCallable }) => isCallable).map(addressOf));
+    return unready.filter((copy) => ready.has(addressOf(copy)));
   }
 
   async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {

@@ -103,6 +103,14 @@ it('an upgraded sync merges two slices of one address, and Linkerd has it afterw
   expect(names()).toHaveLength(1);
 });
 
+it('has no unready slice at the IP address of a ready one, which Istio would hide', async () => {
+  const { names, sync } = await mesh();
+  await sync([instance('a', [1], false), instance('b', [2], false)]);
+  expect(names()).toHaveLength(2);
+  await sync([instance('a', [1]), instance('b', [2], false)]);
+  expect(names()).toHaveLength(1);
+});
+
 it('gets a further port back that a drained or removed instance has shared', async () => {
   const { lost, sync } = await mesh();
   await sync([instance('a', [1, 9]), instance('b', [2, 9]), instance('c', [3, 9])]);

@@ -61,6 +61,9 @@ it('callers in the mesh follow the sync without a failed call, and the reverse',
   await Promise.all([site.script(block('rollcall drain')), site.rollcall('drain billing --id billing-1 --wait 2m')]);
   for (const server of first) await server.interrupt('SIGKILL');
   await calls.reach('2');
+  // Istio keeps any one endpoint of an IP address, so these must not have one.
+  for (const port of [1, 2, 3, 4]) await register(site, `web-down${port}`, `http://10.0.0.6:${port}`, '--status down');
+  await calls.reach('2');
   expect(calls.failures).toEqual([]);
 
   const pods = {

@@ -52,6 +52,8 @@ it.each([
   ['ignore any route', [{ version: 'v2' }, {}]],
   ['ROUND_ROBIN', [{ share: 900_000 }, { share: 100_000 }]],
   ['version of 1 is not a valid label', [{ version: '2.0.0+5' }, { version: '2 beta' }]],
+  ['loopback', [{ address: '127.0.0.1' }]],
+  ['different names', [{ name: 'metrics' }, {}]],
   ['--region', [{ zone: 'a' }]],
   ['left out', [{ zone: 'rack 1' }]],
 ])('warns with "%s"', (text, endpoints) => {
