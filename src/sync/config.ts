@@ -205,9 +205,9 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
     [new Set(renamed).size < renamed.length, 'rename', 'gives two services the same name; give each its own'],
     [new Set(zones).size < zones.length, 'clusters', 'gives two clusters the same zone; give each its own'],
     [
-      Object.keys(clusters).some((each) => !/^[\w-]{1,64}$/.test(each)),
+      Object.keys(clusters).some((each) => !/^[a-z\d-]{1,64}$/i.test(each)),
       'clusters',
-      'has a name that Nacos rejects; write 1 to 64 letters, digits, "-" and "_"',
+      'has a name that Nacos rejects; write 1 to 64 letters, digits and "-"',
     ],
     [(certificate === '') !== (key === ''), 'certificate', 'and `key` belong together; write both'],
     [(user === '') !== (passwordFile === ''), 'user', 'and `passwordFile` belong together; write both'],

@@ -41,8 +41,8 @@ interface Mirrored {
   readonly removed: Set<string>;
   /** Rejected removals, which are not tried again until the target is read again. */
   readonly stuck: Map<string, RejectedCopy>;
-  /** Ids of the originals that can be copied. */
-  originals: ReadonlySet<string | undefined>;
+  /** The id of each original's copy, by the original's id. */
+  originals: ReadonlyMap<string | undefined, string>;
   created: number;
 }
 
@@ -196,7 +196,7 @@ export class Differences {
       const all = [...present.values()].filter(isOrphan);
       if (all.length > 0) {
         const untried = all.filter(({ id }) => !stuck.has(id));
-        const isCertain = (copy: Copy): boolean => removed.has(copy.id) || isOutdated(copy);
+        const isCertain = (copy: Copy): boolean => removed.has(copy.id) || isOutdated(copy) || this.isSuperseded(copy);
         return {
           service: name,
           removed: untried.filter(isCertain),
@@ -213,9 +213,11 @@ export class Differences {
     });
   }
 
-  /** Whether the original of an unwanted copy still exists, for example at another address. */
+  /** Whether the original of an unwanted copy is copied in another way now, for example at another address. */
   isSuperseded({ original, service }: Copy): boolean {
-    return original !== undefined && this.#service(service).originals.has(original);
+    const { originals, rejected } = this.#service(service);
+    const id = originals.get(original);
+    return id !== undefined && !rejected.has(id);
   }
 
   /** @returns The copies that are gone. */
@@ -235,7 +237,7 @@ export class Differences {
     let service = this.#services.get(name);
     if (service === undefined) {
       const maps = { found: new Map(), wanted: new Map(), present: new Map(), rejected: new Map() };
-      service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), originals: new Set(), created: 0 };
+      service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), originals: new Map(), created: 0 };
       this.#services.set(name, service);
     }
     return service;
@@ -272,8 +274,7 @@ export class Differences {
     }
     const isComplete = isReported && !unusable.some(({ isUnreadable }) => isUnreadable);
     if (isComplete) for (const id of service.wanted.keys()) removed.add(id);
-    service.originals = new Set(first?.copies.flatMap((each) => (isUnusable(each) ? [] : each.original)));
-    for (const copy of present.values()) if (this.isSuperseded(copy)) removed.add(copy.id);
+    service.originals = new Map(first?.copies.flatMap((each) => (isUnusable(each) ? [] : [[each.original, each.id]])));
     for (const id of wanted.keys()) removed.delete(id);
     for (const [id, { copy }] of rejected) if (wanted.get(id)?.content !== copy.content) rejected.delete(id);
     Object.assign(service, { wanted, unusable });

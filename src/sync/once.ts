@@ -74,6 +74,9 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
       if (found[direction].length > 0) await removeAll(target, found[direction], signal);
       await target.clear?.(signal);
     }
+    const { mayHideCopies, warnings = [] }: Target = byDirection.export.target;
+    if (exports && mayHideCopies)
+      throw new SyncError(`copies may remain; repair or remove that server, and repeat this: ${warnings.join('; ')}`);
     await client.config.delete(config.name, { namespace: syncNamespace, signal });
     return found;
   });

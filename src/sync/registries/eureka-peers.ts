@@ -30,9 +30,7 @@ export class EurekaPeers {
 
   /** The URL of a failed peer that may still serve its copies. One that has stopped has lost them. */
   get unreachable(): string | undefined {
-    const hasStopped = ({ cause }: SyncError): boolean =>
-      ['ECONNREFUSED', 'ENOTFOUND'].includes((cause as NodeJS.ErrnoException | undefined)?.code ?? '');
-    return [...this.#failures].find(([http, { error }]) => !http.isRefused && !hasStopped(error))?.[0].url;
+    return [...this.#failures.keys()].find((http) => !http.hasStopped)?.url;
   }
 
   /** Resolves to the results of the peers that work. Rejects if none does. */
@@ -41,9 +39,12 @@ export class EurekaPeers {
     return results.length > 0 ? results : this.#fail();
   }
 
-  /** Resolves to the result of the first peer that works. */
-  async onFirst<Result>(work: (http: RemoteHttp) => Promise<Result>): Promise<Result> {
-    for (const http of this.#usable()) {
+  /** Resolves to the result of the first peer that works. @param avoided The peers with these URLs come last. */
+  async onFirst<Result>(
+    work: (http: RemoteHttp) => Promise<Result>,
+    avoided: ReadonlyMap<string, unknown> = new Map(),
+  ): Promise<Result> {
+    for (const http of this.#usable().toSorted((a, b) => Number(avoided.has(a.url)) - Number(avoided.has(b.url)))) {
       const results = await this.#attempt(http, work);
       if (results.length === 1) return results[0];
     }

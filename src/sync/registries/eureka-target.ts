@@ -31,6 +31,9 @@ const intervalMs = 30_000;
 /** The lease is long, so that the copies outlive a stopped sync. */
 const leaseSeconds = 86_400;
 
+/** A peer holds a heartbeat for up to 500 ms before it replicates it. */
+const replicationMs = 2_000;
+
 const oneInstance = z.object({ instance: eurekaInstance });
 
 /** The content of a copy on which the peers disagree. The mirror then writes it again, or removes it. */
@@ -51,6 +54,11 @@ export class EurekaTarget implements Target {
   readonly #peers: EurekaPeers;
   #heartbeatMs = 0;
   #hasReadAll = false;
+  #lastHeartbeatMs = -Infinity;
+  /** A heartbeat that was in flight during a removal can bring the copy back, so a read follows at this time. */
+  #recheckMs: number | undefined;
+  /** By URL: why a peer has rejected a copy that another has accepted. */
+  readonly #rejecting = new Map<string, string>();
   /** The peers may differ from what the last read has found. */
   #hasChanged = false;
   #onChanged: (() => void) | undefined;
@@ -62,16 +70,17 @@ export class EurekaTarget implements Target {
   }
 
   get warnings(): readonly string[] {
-    return this.#peers.warnings;
+    return [...this.#peers.warnings, ...Array.from(this.#rejecting, ([url, why]) => `${url} gets no copies: ${why}`)];
   }
 
   /** An earlier process may have removed copies that the unreachable peer still has. */
   get mayHideCopies(): boolean {
-    return !this.#hasReadAll;
+    return !this.#hasReadAll || this.#recheckMs !== undefined;
   }
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     this.#hasChanged = false;
+    if (this.#isRecheckDue) this.#recheckMs = undefined;
     const skipped = this.#peers.unreachable;
     const [rejection, ...others] = await this.#peers.onEach((http) => this.#findPaths(http, signal));
     if (rejection !== undefined && !others.includes(undefined)) throw rejection;
@@ -82,7 +91,7 @@ export class EurekaTarget implements Target {
       const found = byPeer.map((copies) => copies[i]);
       const copy = found.find((each) => each !== undefined) ?? this.#unconfirmed.get(path);
       if (copy === undefined) {
-        this.#paths.delete(path);
+        if (this.#recheckMs === undefined) this.#paths.delete(path);
         return [];
       }
       const isAgreed = !this.#unconfirmed.has(path) && found.every((each) => each?.content === copy.content);
@@ -129,15 +138,23 @@ export class EurekaTarget implements Target {
       this.#unconfirmed.delete(pathOf(copy));
       accepted.add(copy);
     };
-    const [rejected = []] = await this.#peers.onEach((http) =>
-      changeEach(copies, (copy) => register(http, copy), reasonOf),
-    );
-    return rejected.filter(({ copy }) => !accepted.has(copy));
+    const byPeer = await this.#peers.onEach(async (http) => ({
+      url: http.url,
+      rejected: await changeEach(copies, (copy) => register(http, copy), reasonOf),
+    }));
+    for (const { rejected, url } of byPeer) {
+      const own = rejected.find(({ copy }) => accepted.has(copy));
+      if (own !== undefined) this.#rejecting.set(url, own.reason);
+      else if (rejected.length < copies.length) this.#rejecting.delete(url);
+    }
+    return byPeer[0]?.rejected.filter(({ copy }) => !accepted.has(copy)) ?? [];
   }
 
   /** A copy is gone once no peer can have it. */
   async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     for (const copy of copies) this.#unconfirmed.set(pathOf(copy), copy);
+    const replicatedMs = this.#lastHeartbeatMs + replicationMs;
+    if (this.#remote.clock.monotonicMs() < replicatedMs) this.#recheckMs = replicatedMs;
     // A skipped peer may return during the removal.
     const skipped = this.#peers.unreachable;
     const byPeer = await this.#peers.onEach((http) =>
@@ -184,6 +201,7 @@ export class EurekaTarget implements Target {
    */
   #renew(present: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]> {
     this.#peers.probe((http) => this.#findPaths(http, signal));
+    if (this.#isRecheckDue) this.#changed();
     // A replicated heartbeat would bring a removed copy back to the other peers.
     const copies = present.filter((copy) => copy.content !== diverged && !this.#unconfirmed.has(pathOf(copy)));
     const nowMs = this.#remote.clock.monotonicMs();
@@ -196,10 +214,15 @@ export class EurekaTarget implements Target {
         send(http, 'PUT', copy, signal).catch(unlessStatus(400, 403)),
       );
       this.#heartbeatMs = nowMs + intervalMs;
+      this.#lastHeartbeatMs = this.#remote.clock.monotonicMs();
       // Another peer may still have what this one has forgotten.
       if (renewed.includes(undefined)) this.#changed();
       return copies.filter((_, i) => renewed[i] === undefined);
-    });
+    }, this.#rejecting);
+  }
+
+  get #isRecheckDue(): boolean {
+    return this.#recheckMs !== undefined && this.#remote.clock.monotonicMs() >= this.#recheckMs;
   }
 
   #changed(): void {

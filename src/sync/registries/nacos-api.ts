@@ -225,7 +225,11 @@ async function openNacosSession(
   former: NacosSession | undefined,
   signal: AbortSignal,
 ): Promise<NacosSession> {
-  const { accessToken, tokenTtl } = await logIn(remote, signal);
+  const { accessToken, tokenTtl } = await logIn(remote, signal).catch((error: unknown) => {
+    // The former token may still be valid, and heartbeats must go on. The next list logs in again.
+    if (former === undefined || !(error instanceof StatusError) || error.status < 500) throw error;
+    return { accessToken: former.accessToken, tokenTtl: 0 };
+  });
   const query = { ...scope, accessToken, pageNo: 1, pageSize: 1 };
   const version = await remote.http
     .text({ path: '/v1/ns/service/list', query, signal })

@@ -9,6 +9,7 @@ import {
   type Target,
   type Unusable,
 } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
 import { dubboEndpointOf, dubboParametersOf, dubboTagKey, noDubboEndpoint } from './dubbo-records.ts';
 import {
   endpointOf,
@@ -28,7 +29,7 @@ import {
   NacosRejection,
   type NacosServices,
 } from './nacos-api.ts';
-import type { Remote } from './remote-http.ts';
+import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
 import { Spellings } from './spellings.ts';
 
 /** Nacos' limit for all keys and values. */
@@ -168,6 +169,16 @@ export class NacosTarget implements Target {
     await this.#changeEach([...copies, ...blocked], signal, renew).catch(async (error: unknown) => {
       // Version 3 lists in its admin API, which can fail alone. Its heartbeats never create an instance.
       if (this.#api.version === 'v3') await changeEach(copies, beat, reasonOf);
+      // Version 1 lists each service alone, so the others can still be renewed.
+      else if (error instanceof StatusError && error.status === 500) {
+        await mapConcurrently([...new Set(copies.map(({ service }) => service))], (name) =>
+          this.#changeEach(
+            copies.filter(({ service }) => service === name),
+            signal,
+            renew,
+          ).catch(unlessStatus(500)),
+        );
+      }
       throw error;
     });
     return forgotten;

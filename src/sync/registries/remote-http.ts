@@ -112,8 +112,10 @@ export class RemoteHttp {
   #url: string;
   /** The server that has no direct connection, and is called through the proxy of the environment. */
   #proxied: string | undefined;
-  /** The last direct connection was refused. The error of a proxy that is tried next does not say so. */
-  isRefused = false;
+  /** The server refuses connections, or its name is gone. A proxy that is tried next would hide that. */
+  hasStopped = false;
+  /** The last success came through a proxy, so a direct failure says nothing about the server. */
+  #needsProxy = false;
   #connection: { readonly value: Promise<Connection>; readonly untilMs: number } | undefined;
   #agent: { readonly value: Dispatcher; readonly settings: unknown } | undefined;
 
@@ -247,7 +249,7 @@ export class RemoteHttp {
       headersTimeout: waitMs + remoteHttpLimits.silentMsMax,
       bodyTimeout: waitMs + remoteHttpLimits.silentMsMax,
     }).catch((error: NodeJS.ErrnoException) => {
-      if (proxy === '') this.isRefused = error.code === 'ECONNREFUSED';
+      if (proxy === '') this.hasStopped = !this.#needsProxy && /^E(?:CONNREFUSED|NOTFOUND)$/.test(String(error.code));
       return proxy !== available && connectErrors.test(String(error.code)) ? undefined : failed(error);
     });
     if (response === undefined) {
@@ -255,7 +257,7 @@ export class RemoteHttp {
       return this.#send(call, connection, at, onFailed);
     }
     const { body: received, headers, statusCode: status } = response;
-    if (proxy === '' || status < 300) this.isRefused = false;
+    if (proxy === '' || status < 300) [this.hasStopped, this.#needsProxy] = [false, proxy !== ''];
     async function* chunksOf(): AsyncGenerator<Buffer> {
       const isPacked = headers['content-encoding'] === 'gzip' && headers['content-length'] !== '0' && status !== 204;
       try {

@@ -184,6 +184,26 @@ describe('the target with two peers', () => {
     expect(await target.read(signal)).toMatchObject([{ service: 'cart', content: '' }]);
   });
 
+  it('looks again for a copy that it has removed just after a heartbeat', async () => {
+    const { clock, copy, second, target } = await openPeers();
+    const stored = [...second.instances];
+    await target.renewal.renew([copy], signal);
+    await target.remove([copy], signal);
+    expect([await target.read(signal), target.mayHideCopies]).toEqual([[], true]);
+    for (const entry of stored) second.instances.set(...entry);
+    clock.advance(2_000);
+    await Promise.all([target.untilChanged(), target.renewal.renew([], signal)]);
+    expect([await target.read(signal), target.mayHideCopies]).toEqual([[{ ...copy, content: '' }], false]);
+  });
+
+  it('warns of a peer that rejects a copy, and sends the heartbeats to the other', async () => {
+    const { first, target, urls } = await openPeers();
+    first.rejected = 'CART';
+    const copies = [copyIn(target, 'cart')];
+    expect([await target.write(copies, signal), await target.renewal.renew(copies, signal)]).toEqual([[], []]);
+    expect(target.warnings).toEqual([expect.stringContaining(`${urls[0]} gets no copies`)]);
+  });
+
   it('after a restart, holds drains until it has read every peer', async () => {
     const { first, urls } = await openPeers();
     const { clock, target } = targetAt(...urls);

@@ -13,7 +13,8 @@ import { mockKubernetes, type Stored } from '../../kit/support/sync/mock-kuberne
 const { signal } = new AbortController();
 
 function instance(id: string, ports: readonly number[], isUp = true): Original {
-  const endpoints = ports.map((port, i) => ({ name: `p${i}`, protocol: 'http', address: '10.0.0.1', port }));
+  const address = ports[0] === 4 ? '10.0.0.2' : '10.0.0.1';
+  const endpoints = ports.map((port, i) => ({ name: `p${i}`, protocol: 'http', address, port }));
   return { id, endpoints, status: isUp ? 'up' : 'down' };
 }
 
@@ -67,12 +68,12 @@ async function mesh(released: readonly Original[] = []) {
 it('never loses a served address in random replacements, also after an upgrade', async () => {
   const step = fc.record({
     id: fc.constantFrom('a', 'b', 'c', 'd'),
-    port: fc.integer({ min: 1, max: 3 }),
+    port: fc.integer({ min: 1, max: 4 }),
     change: fc.constantFrom('up', 'up', 'down', 'remove'),
     restarts: fc.boolean(),
   });
   const property = fc.asyncProperty(fc.boolean(), fc.array(step, { minLength: 8 }), async (isUpgrade, steps) => {
-    const all = new Map([instance('a', [1]), instance('b', [2])].map((each) => [each.id, each]));
+    const all = new Map([instance('a', [1]), instance('b', [4])].map((each) => [each.id, each]));
     const { lost, sync } = await mesh(isUpgrade ? [...all.values()] : []);
     await sync([...all.values()]);
     for (const { change, id, port, restarts } of steps) {

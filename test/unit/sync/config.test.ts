@@ -51,7 +51,7 @@ it.each([
   ['kind: zookeeper, url: "z:2181", format: grpc', /format.* is unknown.* spring, curator, kratos/],
   ['kind: dubbo, url: "z:2181", format: spring', /format.* has no effect for dubbo/],
   ['kind: nacos, url: "http://n", clusters: {HZ: a, SH: a}', /clusters.* two clusters the same zone/],
-  ['kind: nacos, url: "http://n", clusters: {"a.b": a}', /clusters.* has a name that Nacos rejects/],
+  ['kind: nacos, url: "http://n", clusters: {a_b: a}', /clusters.* has a name that Nacos rejects/],
   ['kind: nacos, url: "http://n", clusters: [HZ]', /clusters.* such as `HZ: zone-a`/],
   ['kind: eureka, url: "http://e", clusters: {HZ: a}', /clusters.* has no effect for eureka/],
   ['kind: etcd, url: "http://e", dubboTags: [gray]', /dubboTags.* has no effect for etcd/],
