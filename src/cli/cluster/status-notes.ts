@@ -37,7 +37,7 @@ const ownKinds: ReadonlySet<string> = new Set([
 /** The part of the members' list that `status` has not reported already. */
 export function listedNotes(
   listed: ProblemsListed | undefined,
-  problems: readonly Pick<Note, 'kind' | 'message'>[],
+  problems: readonly Readonly<Record<'kind' | 'message', string>>[],
   notes: readonly Note[],
 ): Note[] {
   const isReported = ({ kind, subject }: Problem): boolean => {
@@ -50,8 +50,12 @@ export function listedNotes(
   return [
     ...openProblems(listed)
       .filter((each) => !ownKinds.has(each.kind) && !isReported(each))
-      .map(({ evidence, kind, next, title }) => ({ kind, message: evidence ? `${title}: ${evidence}` : title, next })),
-    ...gaps.map((message) => ({ kind: 'gap', message, next: 'see `rollcall problems`' })),
+      .map(({ evidence, kind, next, title }) => ({
+        kind: kind as Note['kind'],
+        message: evidence ? `${title}: ${evidence}` : title,
+        next,
+      })),
+    ...gaps.map((message): Note => ({ kind: 'gap', message, next: 'see `rollcall problems`' })),
   ];
 }
 

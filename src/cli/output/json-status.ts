@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { type ProblemKind, problemKinds } from '../../domain/problems/kinds.ts';
 import { count, document, known, list, part, text } from './json-parts.ts';
 
 // The output of `rollcall status` with `--output json`.
@@ -31,7 +32,9 @@ const problem = part('problem', {
 });
 
 const note = part('note', {
-  kind: text('a [kind of problem](problems.md), `replica-behind`, or `gap` for what the members could not examine'),
+  kind: z
+    .enum(['gap', 'replica-behind', ...(Object.keys(problemKinds) as ProblemKind[])])
+    .describe('a [kind of problem](problems.md); `gap`: the members could not examine something'),
   message: text('human-readable text'),
   next: text('what to do about it'),
 });
