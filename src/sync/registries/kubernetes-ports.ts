@@ -19,20 +19,28 @@ export function standardProtocol(appProtocol: string): string {
   return ['grpc', 'h2c', 'http2'].includes(appProtocol) ? 'kubernetes.io/h2c' : appProtocol;
 }
 
+/** Describes the ports of a Service that its copies do not serve, or serve with another protocol. */
+export function portWarnings(service: string, declared: readonly Port[], served: readonly Port[]): string[] {
+  return declared.flatMap((port) => {
+    const own = served.filter(({ name }) => name === port.name);
+    if (own.length === 0)
+      return `no copy serves the port ${port.name} of the Service ${service}; add an endpoint of that name`;
+    const other = own.find((each) => contradicts(port, each));
+    if (other === undefined) return [];
+    const what = `the Service ${service} declares ${port.appProtocol}, but a copy speaks ${other.appProtocol}`;
+    return `${what}; change its \`appProtocol\`, or give each protocol its own endpoint and port`;
+  });
+}
+
 /** Whether a mesh that obeys the Service's port would speak something else than the instance does. */
-export function contradicts(declared: Port, served: Port): boolean {
+function contradicts(declared: Port, served: Port): boolean {
   const kindOf = ({ appProtocol }: Port): string | undefined => {
     const name = standardProtocol(appProtocol).replace('kubernetes.io/', '');
-    return ['http', 'ws'].includes(name)
-      ? 'http'
-      : ['https', 'wss', 'tls', 'grpcs'].includes(name)
-        ? 'tls'
-        : name === 'h2c'
-          ? name
-          : undefined;
+    if (['https', 'wss', 'tls', 'grpcs'].includes(name)) return 'tls';
+    return name === 'ws' ? 'http' : ['http', 'h2c'].find((each) => each === name);
   };
   const [wanted, given] = [kindOf(declared), kindOf(served)];
-  return declared.name === served.name && wanted !== undefined && given !== undefined && wanted !== given;
+  return wanted !== undefined && given !== undefined && wanted !== given;
 }
 
 function isForMonitoring({ name }: Port): boolean {

@@ -94,10 +94,18 @@ export class OwnSlices {
 /** The service, address and port of each ready endpoint. */
 function servedBy(slice: Slice | undefined): readonly string[] {
   if (slice === undefined) return [];
-  return slice.endpoints
-    .flatMap(({ addresses, conditions }) => (conditions?.ready === false ? [] : addresses))
+  return readyAddresses(slice)
     .flatMap((address) => slice.ports.map(({ port }) => addressKeyOf({ address, port: port ?? 0 })))
     .map((key) => `${serviceOf(slice)} ${key}`);
+}
+
+function readyAddresses({ endpoints }: Slice): readonly string[] {
+  return endpoints.flatMap(({ addresses, conditions }) => (conditions?.ready === false ? [] : addresses));
+}
+
+export function shareAddress(slices: readonly Slice[]): boolean {
+  const addresses = slices.flatMap(readyAddresses);
+  return new Set(addresses).size < addresses.length;
 }
 
 export function serviceOf({ metadata }: Slice): string {

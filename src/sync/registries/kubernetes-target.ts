@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
+import { listText } from '../../base/text/quantities.ts';
 import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import {
   changeEach,
@@ -18,14 +19,13 @@ import {
   manager,
   managerLabel,
   pathOf,
-  type Port,
   type Selection,
   type Service,
   serviceLabel,
   watchObjects,
 } from './kubernetes-objects.ts';
-import { contradicts, slicePorts, standardProtocol } from './kubernetes-ports.ts';
-import { copyOf, OwnSlices, serviceOf, type Slice, sliceIn } from './kubernetes-slices.ts';
+import { portWarnings, slicePorts, standardProtocol } from './kubernetes-ports.ts';
+import { copyOf, OwnSlices, serviceOf, shareAddress, type Slice, sliceIn } from './kubernetes-slices.ts';
 import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
 
 const serviceName = /^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -55,30 +55,31 @@ export class KubernetesTarget implements Target {
   }
 
   get warnings(): readonly string[] {
-    const served = new Map<string, Map<string, Port>>();
+    const slices = new Map<string, Slice[]>();
     for (const slice of this.#slices.all) {
-      const distinct = served.get(serviceOf(slice)) ?? new Map<string, Port>();
-      for (const port of slice.ports) distinct.set(`${port.name} ${port.appProtocol}`, port);
-      served.set(serviceOf(slice), distinct);
+      const own = slices.get(serviceOf(slice)) ?? [];
+      own.push(slice);
+      slices.set(serviceOf(slice), own);
     }
-    return [...served].flatMap(([name, distinct]) => {
-      const own = [...distinct.values()];
+    const warnings = [...slices].flatMap(([name, own]) => {
       const service = this.#services.get(name);
       const ports = service?.spec.ports ?? [];
-      const warnings = ports
-        .filter((port) => own.every((each) => each.name !== port.name))
-        .map((port) => `no copy serves the port ${port.name} of the Service ${name}; add an endpoint of that name`);
-      for (const port of ports) {
-        const other = own.find((each) => contradicts(port, each));
-        const what = `the Service ${name} declares ${port.appProtocol}, but a copy speaks ${other?.appProtocol}`;
-        if (other !== undefined)
-          warnings.push(`${what}; change its \`appProtocol\`, or give each protocol its own endpoint and port`);
-      }
+      const found = portWarnings(
+        name,
+        ports,
+        own.flatMap((each) => each.ports),
+      );
       const number = this.#configuredPort(name);
       if (service && this.#isOwn(service) && number !== undefined && number !== ports[0]?.port)
-        warnings.push(`\`ports\` applies only to new Services; change the port of ${name} to ${number} with kubectl`);
-      return warnings;
+        found.push(`\`ports\` applies only to new Services; change the port of ${name} to ${number} with kubectl`);
+      return found;
     });
+    const sharing = [...slices].flatMap(([name, own]) => (shareAddress(own) ? name : []));
+    if (sharing.length === 0) return warnings;
+    return [
+      ...warnings,
+      `instances of ${listText(sharing)} share an IP address; if you use Istio, it calls only one of them`,
+    ];
   }
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {

@@ -121,6 +121,13 @@ it.each([
   expect(target.warnings).toHaveLength(count);
 });
 
+it('warns of ready instances at one IP address', async () => {
+  const { copyOf, target } = await mockKubernetes();
+  const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 1 }];
+  await target.write([copyOf('web', original('1')), copyOf('web', { ...original('2'), endpoints })], signal);
+  expect(target.warnings).toEqual([expect.stringContaining('instances of web share an IP address')]);
+});
+
 it('declares gRPC in a new Service as both Istio and Linkerd understand it', async () => {
   const { copyOf, objects, target } = await mockKubernetes();
   const endpoints = [{ name: 'main', protocol: 'grpc', address: '10.0.0.1', port: 1 }];
