@@ -48,7 +48,7 @@ export function missingFiguresNotes({ silentMembers, total, truncated, unattribu
     silentMembers.length > 0 && `calls may be missing: no response from ${silentMembers.join(', ')}`,
     truncated && 'calls may be missing: a member has reached a limit',
     unattributedCalls > 0 &&
-      `the instances lack ${unattributedCalls} of the calls: none was found, the library is older, or a limit was reached`,
-    untimed > 0 && `the percentiles lack ${untimed} of the successful calls: older libraries do not report them`,
+      `the instances lack ${unattributedCalls} of the calls: none was found, the library names none, or a limit was reached`,
+    untimed > 0 && `the percentiles lack ${untimed} of the successful calls: their library reports no latency buckets`,
   ].filter((note) => note !== false);
 }

@@ -52,6 +52,14 @@ export interface SyncStatus {
   readonly directions: readonly DirectionStatus[];
 }
 
+/** The part of a status for drains. A sync that has crashed has no watch, but keeps its lock for some seconds. */
+export interface Confirmed {
+  /** The other registry's callers know all changes of `services` up to here. */
+  readonly revision: number;
+  /** Their names in Rollcall. May be truncated. */
+  readonly services: readonly string[];
+}
+
 type Fields = Readonly<Record<string, unknown>>;
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
@@ -61,16 +69,25 @@ const fieldsOf = (value: unknown): Fields => (typeof value === 'object' && value
 
 /** Parses a status leniently, since other clients or newer versions may have written it. Undefined if invalid. */
 export function statusIn(name: string, text: string): SyncStatus | undefined {
-  let fields: Fields;
-  try {
-    fields = fieldsOf(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  const fields = parsed(text);
   const { kind, namespace, url } = fields;
   if (typeof kind !== 'string') return undefined;
   const found = listOf(fields['directions']).flatMap((each) => directionIn(fieldsOf(each)) ?? []);
   return { name, kind, url: textOf(url), namespace: textOf(namespace), directions: found };
+}
+
+/** That of an older sync has no services. */
+export function confirmedIn(text: string): Confirmed {
+  const { revision, services } = fieldsOf(parsed(text)['confirmed']);
+  return { revision: countOf(revision), services: listOf(services).map(textOf) };
+}
+
+function parsed(text: string): Fields {
+  try {
+    return fieldsOf(JSON.parse(text));
+  } catch {
+    return {};
+  }
 }
 
 function directionIn(fields: Fields): DirectionStatus | undefined {

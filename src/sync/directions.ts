@@ -54,7 +54,7 @@ export interface SyncDirectionsOptions {
 /** Both directions between Rollcall and one registry. */
 export interface SyncDirections {
   readonly import: SyncDirection & { readonly target: RollcallTarget };
-  readonly export: SyncDirection;
+  readonly export: SyncDirection & { readonly source: RollcallSource };
   readonly http: Pick<RemoteHttp, 'url' | 'warnings'>;
   close(): Promise<void>;
 }

@@ -18,6 +18,7 @@ import {
   syncNamespace,
   type SyncStatus,
   waitingText,
+  confirmedIn,
 } from '../format/sync-status.ts';
 import { type SyncDirections, syncDirectionsOf } from './directions.ts';
 
@@ -111,6 +112,7 @@ export class Link {
     const { entry, header } = await client.config.get(this.name, { namespace: syncNamespace, signal });
     const before = statusIn(this.name, entry?.text ?? '')?.directions ?? [];
     const byDirection = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
+    if (config.export.length > 0) byDirection.export.source.confirmed = confirmedIn(entry?.text ?? '');
     const owner = new Owner(header.clusterId, this.#takesOver);
     this.#mirrors = directions.flatMap((direction) => {
       const syncDirection: SyncDirection = byDirection[direction];
@@ -151,7 +153,8 @@ export class Link {
       for (const [i, each] of status.directions.entries()) this.#log(each, logged[i]);
       logged = status.directions;
       const nowMs = clock.monotonicMs();
-      const essence = status.directions.map(withoutTimestamps);
+      const { confirmed } = directions.export.source;
+      const essence = [confirmed, ...status.directions.map(withoutTimestamps)];
       const imported = status.directions.find(({ direction }) => direction === 'import');
       try {
         if (nowMs >= renewMs && clock.wallMs() - (imported?.currentMs ?? 0) < linkTimes.silentMsMax) {
@@ -160,7 +163,7 @@ export class Link {
         }
         if (written === undefined || nowMs >= written.untilMs || !isDeepStrictEqual(essence, written.essence)) {
           const options = { namespace: syncNamespace, checkSchema: false, signal };
-          await client.config.put(name, JSON.stringify(status), options);
+          await client.config.put(name, JSON.stringify({ ...status, confirmed }), options);
           written = { essence, untilMs: nowMs + linkTimes.statusMs };
         }
         this.#problem = '';

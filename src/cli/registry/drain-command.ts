@@ -114,12 +114,15 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
     await reportRemaining(client, context, request, { instances, revision });
   }
   const signal = io.interrupted();
+  const endMs = performance.now() + (timeoutMs ?? 0);
   const behind =
     timeoutMs === undefined
       ? undefined
       : await watchersBehind(client, { namespace, service, revision, timeoutMs, signal }, knowAll);
   const syncs =
-    behind === undefined ? [] : await syncsBehind(client, { namespace, service, signal }, knowAll(behind), output);
+    behind === undefined
+      ? []
+      : await syncsBehind(client, { namespace, service, revision, endMs, signal }, knowAll(behind), output);
   const acknowledged = timeoutMs === undefined ? null : behind !== undefined && knowAll(behind) && syncs.length === 0;
   const all = behind === undefined ? undefined : await allCallers(client, { namespace, service, signal });
   if (output.format === 'json') {

@@ -131,7 +131,8 @@ async function awaitWatchers(
   for (const each of drained) {
     const leftMs = Math.max(1, endMs - performance.now());
     const behind = await watchersBehind(client, { ...each, timeoutMs: leftMs, signal }, knowAll);
-    const syncs = behind === undefined ? [] : await syncsBehind(client, { ...each, signal }, knowAll(behind), output);
+    const syncs =
+      behind === undefined ? [] : await syncsBehind(client, { ...each, endMs, signal }, knowAll(behind), output);
     if (behind !== undefined && knowAll(behind) && syncs.length === 0) continue;
     const scope = each.namespace === 'default' ? '' : ` --namespace ${each.namespace}`;
     return notAcknowledged(`${each.service}${scope}`, timeoutMs, behind, signal.aborted, syncs);

@@ -1,11 +1,25 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SystemClock } from '../../base/system-clock.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { statusIn, syncNamespace, type SyncStatus } from '../../format/sync-status.ts';
+import { confirmedIn, statusIn, syncNamespace, type SyncStatus } from '../../format/sync-status.ts';
 import type { Output } from '../output/output.ts';
 
 /** A sync that has been stopped for longer may be retired, since its status is never deleted. */
 const stoppedMsMax = 3_600_000;
+
+const pollMs = 200;
+/** A sync writes its status a second after it has acknowledged, so even a wait that is over allows this. */
+const statusMsMin = 5_000;
+
+interface AwaitedDrain {
+  readonly namespace: string;
+  readonly service: string;
+  readonly revision: number;
+  /** By `performance.now`. */
+  readonly endMs: number;
+  readonly signal: AbortSignal;
+}
 
 export interface SeenSync extends SyncStatus {
   /** The process that runs the sync; null: none. */
@@ -32,18 +46,19 @@ export async function readSyncs(client: RollcallClient, signal?: AbortSignal): P
  */
 export async function syncsBehind(
   client: RollcallClient,
-  {
-    namespace,
-    service,
-    signal,
-  }: { readonly namespace: string; readonly service: string; readonly signal: AbortSignal },
+  drain: AwaitedDrain,
   isAcknowledged: boolean,
   output: Pick<Output, 'message'>,
 ): Promise<readonly string[]> {
+  const { namespace, service, signal } = drain;
   const syncs = await readSyncs(client, signal).catch((error: unknown) => {
     if (error instanceof ClientError) return [];
     throw error;
   });
+  const running = isAcknowledged ? syncs.filter((each) => each.namespace === namespace && each.runsAt !== null) : [];
+  const silent = await Promise.all(
+    running.map(async ({ name }) => ((await confirms(client, name, drain)) ? [] : name)),
+  );
   return syncs.flatMap(({ directions, name, namespace: own, runsAt }) => {
     const status = directions.find(({ direction }) => direction === 'export');
     if (status === undefined || own !== namespace) return [];
@@ -56,9 +71,25 @@ export async function syncsBehind(
         output.message(`the sync ${name} is not running; if it has left copies of ${service}, they still get calls`);
       return [];
     }
+    if (silent.flat().includes(name)) return `the sync ${name} has not confirmed it; see \`rollcall sync status\``;
     if (isAcknowledged) return [];
     return problem === ''
       ? `the sync ${name} on ${runsAt} is a watcher; see its \`drainDelay\` and \`rollcall sync status\``
       : `the sync ${name} cannot change its copies: ${problem}`;
   });
+}
+
+/** Waits until the sync, or the process that takes over from it, has withdrawn the drained copies. */
+async function confirms(client: RollcallClient, name: string, drain: AwaitedDrain): Promise<boolean> {
+  const { namespace, service, signal } = drain;
+  const endMs = Math.max(drain.endMs, performance.now() + statusMsMin);
+  const { services } = await client.listServices({ namespace, prefix: service, signal });
+  // A repeated drain has a new revision, but changes no instance.
+  const needed = Math.min(drain.revision, services.find((each) => each.service === service)?.modifyRevision ?? 0);
+  for (; ; await sleep(pollMs)) {
+    const { entry } = await client.config.get(name, { namespace: syncNamespace, signal });
+    const confirmed = confirmedIn(entry?.text ?? '');
+    if (!confirmed.services.includes(service) || confirmed.revision >= needed) return true;
+    if (performance.now() >= endMs) return false;
+  }
 }

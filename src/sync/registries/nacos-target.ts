@@ -120,7 +120,9 @@ export class NacosTarget implements Target {
         throw new NacosRejection(`Nacos has another instance at ${copy.id}`);
       }
       const { metadata, weight } = JSON.parse(copy.content) as Content;
-      const fields = { ...addressOf(copy), weight, metadata: JSON.stringify(metadata) };
+      // r-nacos ignores a change to exactly 1.
+      const isReset = weight === 1 && present !== undefined && present.weight !== 1;
+      const fields = { ...addressOf(copy), weight: isReset ? 1.001 : weight, metadata: JSON.stringify(metadata) };
       try {
         await this.#api.change('register', copy.service, { ...fields, ephemeral: 'true' }, signal);
       } catch (error) {

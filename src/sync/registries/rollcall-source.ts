@@ -10,16 +10,21 @@ import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, TrafficPolicy, WatchBatch } from '../../client/types.ts';
 import { type Original, type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
+import type { Confirmed } from '../../format/sync-status.ts';
 import { ServiceNames } from '../names.ts';
 import { consulDetails } from './consul-details.ts';
 import { jsonIn, type Remote } from './remote-http.ts';
 import { Acknowledgements } from './rollcall-acknowledgements.ts';
 import { MissingInstances } from './rollcall-missing.ts';
 
+const confirmedServicesMax = 1_000;
+
 /** Rollcall: the instances of one namespace. */
 export class RollcallSource implements Source {
   /** A drain does not wait for a closed watch. */
   readonly staysOpen = true;
+  /** Until its first list is acknowledged, that of the previous process. */
+  confirmed: Confirmed | undefined;
   readonly #client: RollcallClient;
   readonly #remote: Remote;
 
@@ -38,6 +43,7 @@ export class RollcallSource implements Source {
     const services = new Map<string, Map<string, Instance>>();
     const changed = new Set<string>();
     let kind: SourceUpdate['kind'] = 'events';
+    let latest: Confirmed | undefined;
     let former: readonly TrafficPolicy[] | undefined;
     for await (const batch of watch) {
       if (batch.header.clusterId !== cluster) throw new SyncError('another cluster answers at these addresses');
@@ -70,9 +76,18 @@ export class RollcallSource implements Source {
         ];
       };
       const exported = [...changed].filter((name) => names.wants(name));
+      const acknowledge = acknowledgements.expect(exported, batch.to);
+      if (exported.length > 0 || kind === 'list') {
+        const all = [...services.keys()].filter((name) => names.wants(name));
+        latest = { revision: batch.to, services: all.slice(0, confirmedServicesMax) };
+      }
+      const confirmed = latest;
       yield {
         kind,
-        acknowledge: acknowledgements.expect(exported, batch.to),
+        acknowledge: () => {
+          acknowledge();
+          this.confirmed = confirmed;
+        },
         services: new Map([...changed].map((name) => [name, records(name)])),
       };
       if (exported.length < changed.size) await acknowledgements.skipTo(batch.to, signal);

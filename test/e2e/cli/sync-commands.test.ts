@@ -174,6 +174,27 @@ describe('rollcall sync', () => {
     expect(result).toMatchObject({ exitCode: 0, stderr: expect.stringContaining('the sync old is not running') });
   });
 
+  it('a drain waits for a sync that has its lock but no watch, as after a crash', async () => {
+    const options = { namespace: 'rollcall-sync' };
+    const publish = (revision: number) => {
+      const status = { kind: 'consul', url, namespace: 'default', directions: [{ direction: 'export' }] };
+      return client.config.put(
+        'dead',
+        JSON.stringify({ ...status, confirmed: { revision, services: ['lost'] } }),
+        options,
+      );
+    };
+    await addHere('lost', 'a', 1);
+    const lock = await client.lock('dead', { ...options, ttlMs: 300_000 });
+    await publish(1);
+    const unconfirmed = await rollcall('drain', 'lost', '--all', '--wait', '5s');
+    await publish((await client.discover({ service: 'lost' })).header.revision);
+    const confirmed = await rollcall('drain', 'lost', '--all', '--wait', '30s');
+    await Promise.all([lock.unlock(), client.config.delete('dead', options)]);
+    expect(unconfirmed).toMatchObject({ exitCode: 7, stderr: expect.stringContaining('the sync dead') });
+    expect(confirmed).toMatchObject({ exitCode: 0 });
+  });
+
   it('preserves a real registration with the id of a copy, and updates copies in place', async () => {
     await addThere('db', 'a', 1);
     await addThere('db', 'b', 2);

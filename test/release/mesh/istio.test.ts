@@ -62,7 +62,7 @@ it('callers in the mesh follow the sync without a failed call, and the reverse',
   for (const server of first) await server.interrupt('SIGKILL');
   await calls.reach('2');
   // Istio keeps any one endpoint of an IP address, so these must not have one.
-  for (const port of [1, 2, 3, 4]) await register(site, `web-down${port}`, `http://10.0.0.6:${port}`, '--status down');
+  for (const port of [1, 2, 3, 4]) await register(site, `web-down${port}`, `http://10.0.0.6:${port}`, '--weight 0');
   // Its wait shows that the sync has seen them.
   await site.rollcall('drain web --id web-down4 --wait 2m');
   const slices = await site.sandbox.outputOf('kubectl get endpointslices -l kubernetes.io/service-name=web');
