@@ -266,7 +266,8 @@ export class Differences {
         removed.add(each.id);
       } else if (known === undefined) wanted.set(each.id, each);
       else if (this.#target.merge) wanted.set(each.id, this.#target.merge(known, each));
-      else unusable.push({ ...each, reason: 'another instance has the same id' });
+      else
+        unusable.push({ ...each, reason: `its copy would have the same id as that of ${known.original}: ${each.id}` });
     }
     for (const { id } of this.#target.harmful?.([...wanted.values()]) ?? []) {
       wanted.delete(id);

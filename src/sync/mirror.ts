@@ -77,6 +77,8 @@ export class Mirror {
     this.#differences = new Differences(options.names, options.target);
     this.#held = new DelayedRemovals(options.waitMs);
     this.#reader = new SourceReader(options.source, options.clock, () => this.#wake.abort());
+    // The previous process may have withdrawn a copy just before it stopped.
+    if (options.before !== undefined) this.#withdrawn.count = -1;
     this.#currentMs = options.before?.currentMs ?? 0;
   }
 

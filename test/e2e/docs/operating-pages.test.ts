@@ -28,6 +28,8 @@ const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades
 const followedElsewhere = [pathOf('membership'), pathOf('undo')];
 /** A configuration snippet, and a flag and variable that join.test.ts uses. No test runs a replica in Kubernetes. */
 const partlyCovered = [pathOf('capacity'), pathOf('read-replicas')];
+/** Its only block is output. incident.test.ts runs the command. */
+const onlyOutput = [pathOf('problems')];
 
 const installs = 'sudo apt install';
 const release = 'release-pages.test.ts follows it with the files of a release';
@@ -79,7 +81,9 @@ it.concurrent('the pages that expect a cluster work with one', async () => {
 
 it('every page with a code block is tested, and no block is hidden by indentation', () => {
   const withBlocks = allPages.filter((path) => readText(path).includes('```'));
-  expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, ...followedElsewhere, ...partlyCovered]));
+  expect(new Set(withBlocks)).toEqual(
+    new Set([...standalone, ...withCluster, ...followedElsewhere, ...partlyCovered, ...onlyOutput]),
+  );
   expect(allPages.filter((path) => /^ +```/m.test(readText(path)))).toEqual([]);
 });
 

@@ -104,7 +104,14 @@ class World {
 
   constructor(
     present: readonly string[],
-    { cluster = 'ours', drainDelayMs = 0, fields = {}, staysOpen = false, takesOver = false } = {},
+    {
+      cluster = 'ours',
+      drainDelayMs = 0,
+      fields = {},
+      staysOpen = false,
+      takesOver = false,
+      before = undefined as Mirror['status'] | undefined,
+    } = {},
   ) {
     for (const [service, all] of newsOf('list', present).services) {
       for (const each of all)
@@ -120,7 +127,7 @@ class World {
       drainDelayMs,
       warnings: () => [],
       owner: new Owner('ours', takesOver),
-      before: undefined,
+      before,
       onChanged: () => undefined,
     });
   }
@@ -314,6 +321,16 @@ describe('the acknowledgement of a drain', () => {
     world.target.isDown = false;
     await world.pass(retryMsMax);
     expect([world.acknowledged, world.follows, world.target.names]).toEqual([1, 1, ['web/1!']]);
+  });
+
+  it('waits for the drain delay after another process has stopped', async () => {
+    const before = (await inStep(['web/1!'])).mirror.status;
+    const world = await new World(['web/1!'], { before, drainDelayMs: 30_000 }).start(['web/1!']);
+    await world.report('web/1!');
+    await world.pass(29_000);
+    expect(world.acknowledged).toBe(0);
+    await world.pass(1_000);
+    expect(world.acknowledged).toBe(1);
   });
 
   it('waits for the drain delay, which holds back no other change', async () => {

@@ -22,6 +22,17 @@ export class ClusterDouble {
       services: (context) =>
         ownServices(context, {
           registry: new EdgeRegistry(),
+          problems: {
+            list: () => ({
+              problems: [],
+              gaps: [],
+              services: [],
+              lostHosts: [],
+              members: [],
+              trend: [],
+              computedMs: 1,
+            }),
+          },
           cluster: new ReplicaClusterApi({
             replica,
             hub: replica.hub,
