@@ -4,7 +4,7 @@ import { thresholds as t } from './thresholds.ts';
 
 /** The worst first, in the order of rollcall.v1.ProblemSeverity. */
 export const severities = ['critical', 'warning', 'notice'] as const;
-export type Severity = (typeof severities)[number];
+type Severity = (typeof severities)[number];
 
 export interface KindDescription {
   readonly severity: Severity;
