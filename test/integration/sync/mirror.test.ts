@@ -5,7 +5,6 @@ import { describe, expect, it } from 'vitest';
 import {
   type Copy,
   omitted,
-  type Renewal,
   type SourceUpdate,
   type Original,
   SyncError,
@@ -18,6 +17,7 @@ import { ServiceNames } from '../../../src/sync/names.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
+import { MemoryTarget } from './memory-target.ts';
 
 const waitMs = 85_000;
 
@@ -32,61 +32,6 @@ function newsOf(kind: SourceUpdate['kind'], names: readonly string[]): SourceUpd
     services.set(service, [...(services.get(service) ?? []), ...found]);
   }
   return { kind, services };
-}
-
-class MemoryTarget implements Target {
-  readonly hasPureCopyOf = true;
-  readonly copies = new Map<string, Copy>();
-  readonly log: string[] = [];
-  readonly others = new Set<string>();
-  readonly rejected = new Set<string>();
-  readonly irremovable = new Set<string>();
-  renewal?: Renewal;
-  untilChanged?: () => Promise<void>;
-  isDown = false;
-
-  get names(): readonly string[] {
-    return [...this.copies].map(([name, { isCallable }]) => `${name}${isCallable ? '' : '!'}`).sort();
-  }
-
-  read(): Promise<readonly Copy[]> {
-    return this.#respond(() => [...this.copies.values()]);
-  }
-
-  copyOf(service: string, { id, status }: Pick<Original, 'id' | 'status'>, _from = '', cluster = 'ours'): Copy {
-    return { service, id, isCallable: status === 'up', content: `${status} ${cluster}`, cluster };
-  }
-
-  write(copies: readonly Copy[]) {
-    return this.#respond(() =>
-      copies.flatMap((copy) => {
-        const name = `${copy.service}/${copy.id}`;
-        this.log.push(`+${name}`);
-        if (this.rejected.has(name)) return [{ copy, reason: 'taken' }];
-        this.copies.set(name, copy);
-        return [];
-      }),
-    );
-  }
-
-  remove(copies: readonly Copy[]) {
-    return this.#respond(() =>
-      copies.flatMap((copy) => {
-        const name = `${copy.service}/${copy.id}`;
-        if (this.irremovable.has(name)) return [{ copy, reason: 'forbidden' }];
-        if (this.copies.delete(name)) this.log.push(`-${name}`);
-        return [];
-      }),
-    );
-  }
-
-  hasOthers(service: string): Promise<boolean> {
-    return this.#respond(() => this.others.has(service));
-  }
-
-  #respond<T>(make: () => T): Promise<T> {
-    return this.isDown ? Promise.reject(new SyncError('the target is down')) : Promise.resolve(make());
-  }
 }
 
 class World {
