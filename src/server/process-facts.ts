@@ -9,6 +9,7 @@ import { type Finding, finding } from '../registry/problems/finding.ts';
 import { Incidents } from '../registry/problems/incidents.ts';
 import type { OwnFacts } from '../registry/problems/monitor.ts';
 import type { MemberConfig } from './config.ts';
+import { isCorruption } from './telemetry/replica-metrics.ts';
 import type { TlsFiles } from './tls-files.ts';
 
 export interface ProcessFactsOptions {
@@ -65,7 +66,7 @@ export class ProcessFacts {
         `${this.#who} stalls`,
         `its event loop has stopped for over ${event.stallMsMin} ms`,
       );
-    } else if (['log-damaged', 'log-unreadable', 'record-mended', 'state-lost'].includes(event.kind)) {
+    } else if (isCorruption(event)) {
       this.incidents.note('disk-corrupt', `${this.#who} has found corrupt data`, `its log has the event ${event.kind}`);
     } else if (event.kind === 'hash-split') this.#splitAt = event.index;
     else if (event.kind === 'role' && event.leader !== '' && event.term !== this.#ledTerm) {

@@ -39,9 +39,17 @@ function isUncounted(event: ReplicaEvent): event is Extract<ReplicaEvent, { kind
   return uncounted.some((kind) => kind === event.kind);
 }
 
+/** Both the events and the labels are released names. */
+const corruptParts = { 'record-mended': 'mark', 'log-damaged': 'log', 'log-unreadable': 'log', 'state-lost': 'state' };
+
+export function isCorruption(event: ReplicaEvent): event is Extract<ReplicaEvent, { kind: keyof typeof corruptParts }> {
+  return Object.hasOwn(corruptParts, event.kind);
+}
+
 /** Counts one event of the replica. */
 export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): void {
   if (isUncounted(event)) return;
+  if (isCorruption(event)) return metrics.corruptions.inc({ part: corruptParts[event.kind] });
   switch (event.kind) {
     case 'role':
       return metrics.roleChanges.inc({ role: event.role });
@@ -69,13 +77,6 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
       return metrics.hashComparisons.inc();
     case 'fenced':
       return metrics.hashMismatches.inc({ kind: 'fenced' });
-    case 'record-mended':
-      return metrics.corruptions.inc({ part: 'mark' });
-    case 'log-damaged':
-    case 'log-unreadable':
-      return metrics.corruptions.inc({ part: 'log' });
-    case 'state-lost':
-      return metrics.corruptions.inc({ part: 'state' });
     case 'hash-split':
       return metrics.hashMismatches.inc({ kind: 'split' });
     case 'malformed-forward':

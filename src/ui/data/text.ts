@@ -27,12 +27,7 @@ export function healthText({ callable, registered }: HealthCounts): string {
   return registered === 0 ? 'No instances' : `${numberText(callable)} of ${counted(registered, 'instance')} healthy`;
 }
 
-/** `a, b, c and 8 more`. */
-export function listText(names: readonly string[], max: number = 3): string {
-  return names.length <= max + 1
-    ? names.join(', ')
-    : `${names.slice(0, max).join(', ')} and ${names.length - max} more`;
-}
+export { listText } from '../../base/text/quantities.ts';
 
 export function groupBy<Item>(items: Iterable<Item>, keyOf: (item: Item) => string): Map<string, Item[]> {
   const groups = new Map<string, Item[]>();
