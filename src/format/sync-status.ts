@@ -76,7 +76,7 @@ export function statusIn(name: string, text: string): SyncStatus | undefined {
   return { name, kind, url: textOf(url), namespace: textOf(namespace), directions: found };
 }
 
-/** That of an older sync has no services. */
+/** For an older sync, which confirms nothing, the result has no services. */
 export function confirmedIn(text: string): Confirmed {
   const { revision, services } = fieldsOf(parsed(text)['confirmed']);
   return { revision: countOf(revision), services: listOf(services).map(textOf) };

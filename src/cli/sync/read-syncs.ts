@@ -9,7 +9,7 @@ import type { Output } from '../output/output.ts';
 const stoppedMsMax = 3_600_000;
 
 const pollMs = 200;
-/** A sync writes its status a second after it has acknowledged, so even a wait that is over allows this. */
+/** The minimum wait for a status, which a sync writes up to a second after it has acknowledged. */
 const statusMsMin = 5_000;
 
 interface AwaitedDrain {
