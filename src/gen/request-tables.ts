@@ -607,6 +607,7 @@ export function requestTables(max: CountsMax) {
       slowest_us: { number: 6, type: 'uint64' },
       version: { number: 7, type: 'string' },
       latency: { number: 8, type: 'message', table: LatencyBuckets },
+      client_errors: { number: 9, type: 'uint32' },
     },
   } as const;
   const InstanceDigest = {

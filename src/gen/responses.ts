@@ -240,6 +240,7 @@ export interface FollowResponse {
   readonly failOpen: FailOpenMode;
   readonly staleClusters: readonly string[];
   readonly excluded: readonly string[];
+  readonly warmUpMs: number;
 }
 
 export function writeFollowResponse(writer: WireWriter, message: FollowResponse): void {
@@ -253,6 +254,7 @@ export function writeFollowResponse(writer: WireWriter, message: FollowResponse)
   writer.uint(8, numberOfFailOpenMode(message.failOpen));
   for (const item of message.staleClusters) writer.stringPresent(9, item);
   for (const item of message.excluded) writer.stringPresent(10, item);
+  writer.uint(11, Math.ceil(message.warmUpMs));
 }
 
 export interface ExplainResponse {

@@ -17383,6 +17383,9 @@ export namespace rollcall {
             /** FollowResponse excluded. */
             excluded: string[];
 
+            /** FollowResponse warmUpMs. */
+            warmUpMs: number;
+
             /**
              * Creates a new FollowResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -17444,6 +17447,9 @@ export namespace rollcall {
 
                 /** FollowResponse excluded */
                 excluded?: (string[]|null);
+
+                /** FollowResponse warmUpMs */
+                warmUpMs?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -20456,6 +20462,9 @@ export namespace rollcall {
             /** CallDigest latency. */
             latency?: (rollcall.v1.LatencyBuckets.$Properties|null);
 
+            /** CallDigest clientErrors. */
+            clientErrors: number;
+
             /**
              * Creates a new CallDigest instance using the specified properties.
              * @param [properties] Properties to set
@@ -20511,6 +20520,9 @@ export namespace rollcall {
 
                 /** CallDigest latency */
                 latency?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
+                /** CallDigest clientErrors */
+                clientErrors?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

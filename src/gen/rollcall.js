@@ -24875,6 +24875,7 @@ export const rollcall = $root.rollcall = (() => {
             FollowResponse.prototype.failOpen = 0;
             FollowResponse.prototype.staleClusters = $util.emptyArray;
             FollowResponse.prototype.excluded = $util.emptyArray;
+            FollowResponse.prototype.warmUpMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
 
             FollowResponse.create = function(properties) {
                 return new FollowResponse(properties);
@@ -24910,6 +24911,8 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.excluded != null && message.excluded.length)
                     for (let i = 0; i < message.excluded.length; ++i)
                         writer.uint32(82).string(message.excluded[i]);
+                if (message.warmUpMs != null && $Object.hasOwnProperty.call(message, "warmUpMs") && (typeof message.warmUpMs === "object" ? message.warmUpMs.low || message.warmUpMs.high : message.warmUpMs !== 0))
+                    writer.uint32(88).uint64(message.warmUpMs);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -25025,6 +25028,15 @@ export const rollcall = $root.rollcall = (() => {
                             if (!(message.excluded && message.excluded.length))
                                 message.excluded = [];
                             message.excluded.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 11: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.warmUpMs = value;
+                            else
+                                delete message.warmUpMs;
                             continue;
                         }
                     }
@@ -29345,6 +29357,7 @@ export const rollcall = $root.rollcall = (() => {
             CallDigest.prototype.slowestUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CallDigest.prototype.version = "";
             CallDigest.prototype.latency = null;
+            CallDigest.prototype.clientErrors = 0;
 
             CallDigest.create = function(properties) {
                 return new CallDigest(properties);
@@ -29373,6 +29386,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(58).string(message.version);
                 if (message.latency != null && $Object.hasOwnProperty.call(message, "latency"))
                     $root.rollcall.v1.LatencyBuckets.encode(message.latency, writer.uint32(66).fork(), _depth + 1).ldelim();
+                if (message.clientErrors != null && $Object.hasOwnProperty.call(message, "clientErrors") && message.clientErrors !== 0)
+                    writer.uint32(72).uint32(message.clientErrors);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -29473,6 +29488,15 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.latency = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.latency);
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.clientErrors = value;
+                            else
+                                delete message.clientErrors;
                             continue;
                         }
                     }

@@ -30,6 +30,7 @@ const empty: FollowResponse = {
   failOpen: 'unspecified',
   staleClusters: [],
   excluded: [],
+  warmUpMs: 0,
 };
 
 /** Returns the number of targets that fit instead, if the answer is longer than `bytesMax`. */
