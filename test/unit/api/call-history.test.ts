@@ -28,7 +28,7 @@ function twoMembers() {
     };
     const report = (digest: Partial<CallDigest>, intervalMs = 5_000, caller = 'default/shop'): void => {
       const whole = { target: 'default/pay', version: 'v1', calls: 1, errors: 0, totalUs: 0, slowestUs: 0, ...digest };
-      history.add({ caller, identity: '' }, [whole], intervalMs, caller);
+      history.add({ caller, identity: '' }, [{ clientErrors: 0, ...whole }], intervalMs, caller);
     };
     return { report, stats: new CallStats(replica as unknown as Replica, history) };
   };

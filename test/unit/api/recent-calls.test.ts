@@ -250,6 +250,7 @@ const one = { id: 'x', calls: 1 };
 
 it.each<[string, Report]>([
   ['digests[0].latency.counts', { digests: [{ service: 'a', calls: 1, errors: 1, latency: { counts: [1] } }] }],
+  ['digests[0].client_errors', { digests: [{ service: 'a', calls: 2, errors: 1, clientErrors: 2 }] }],
   ['instances[0].digest', { instances: [{ ...one, digest: 1 }] }],
   ['instances[0].id', { instances: [{ calls: 1 }] }],
   ['instances[0].id', { instances: [{ calls: 1, id: 'x'.repeat(321) }] }],

@@ -68,7 +68,8 @@ it('a watch of settings of a small user replaces one of the largest', async () =
 it('a call report of a small user replaces one of the largest', () => {
   const callers = new LocalCallers({ ...setUp(), sessions: () => [] });
   const report = (caller: Caller, ...targets: string[]): void => {
-    const digests = targets.map((target) => ({ target, version: '', calls: 1, errors: 0, totalUs: 1, slowestUs: 1 }));
+    const counts = { calls: 1, errors: 0, clientErrors: 0, totalUs: 1, slowestUs: 1 };
+    const digests = targets.map((target) => ({ target, version: '', ...counts }));
     callers.report({ name: '', intervalMs: 1_000, digests }, caller);
   };
   report(large, 'default/a', 'default/b');

@@ -164,6 +164,6 @@ export class LocalCallers {
 }
 
 /** The map needs no buckets or instances, and the quota of digests does not count their memory. */
-function withoutDetails({ calls, errors, slowestUs, target, totalUs, version }: CallDigest): CallDigest {
-  return { target, version, calls, errors, totalUs, slowestUs };
+function withoutDetails({ calls, clientErrors, errors, slowestUs, target, totalUs, version }: CallDigest): CallDigest {
+  return { target, version, calls, errors, clientErrors, totalUs, slowestUs };
 }

@@ -11,6 +11,8 @@ export interface CallDigest {
   readonly version: string;
   readonly calls: number;
   readonly errors: number;
+  /** Calls that the instance rejected, such as with 404. They are not among `errors`. Older libraries report 0. */
+  readonly clientErrors: number;
   readonly totalUs: number;
   readonly slowestUs: number;
   /** Older libraries report neither. */

@@ -44,14 +44,16 @@ export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
   checkRange('interval_ms', values.interval_ms, 1, Number.MAX_SAFE_INTEGER);
   const seen = new Set<string>();
   const digests = values.digests.map(({ values: digest }, i) => {
-    const { slowest_us: slowestUs, total_us: totalUs, version } = digest;
+    const { client_errors: clientErrors, slowest_us: slowestUs, total_us: totalUs, version } = digest;
     const target = nameOf(`digests[${i}].`, digest);
     checkBytesMax(`digests[${i}].version`, version, apiLimits.versionBytesMax);
     const key = `${target} ${version}`;
     if (seen.has(key)) throw invalidField(`digests[${i}].service`, 'appears twice with one version; add up its calls');
     seen.add(key);
     const instances: InstanceTally[] = [];
-    return { target, version, totalUs, slowestUs, instances, ...checkedTally(`digests[${i}]`, digest) };
+    const tally = checkedTally(`digests[${i}]`, digest);
+    checkRange(`digests[${i}].client_errors`, clientErrors, 0, tally.calls - tally.errors);
+    return { target, version, clientErrors, totalUs, slowestUs, instances, ...tally };
   });
   const unassigned = digests.map(({ calls, errors, instances }) => ({ calls, errors, instances }));
   for (const [i, { values: instance }] of values.instances.entries()) {
