@@ -42,6 +42,10 @@ const (
 	errUnknownLease   Reason = "UNKNOWN_LEASE"
 )
 
+// ErrRejected is for the done function of [Client.Pick]: the instance works, but has rejected the request, as with an
+// HTTP status from 400 to 499.
+const ErrRejected Reason = "REJECTED"
+
 func (r Reason) Error() string { return "rollcall: " + string(r) }
 
 // Error is a failure of the library or of a member.

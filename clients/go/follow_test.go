@@ -212,18 +212,18 @@ func TestLeastRecentlyUsedQueryIsEvicted(t *testing.T) {
 func TestCallsAreReportedOnceByVersion(t *testing.T) {
 	scripted(t, Config{Service: "shop"}, func(t *testing.T, n *Network, c *Client) {
 		follow := followWeb(n, c, "a")
-		for _, outcome := range []error{nil, io.EOF} {
+		for _, outcome := range []error{nil, io.EOF, fmt.Errorf("no such key: %w", ErrRejected)} {
 			_, done, _ := c.Pick(t.Context(), "web")
 			time.Sleep(time.Millisecond)
 			done(outcome)
 			done(outcome)
 		}
-		for _, want := range []string{"shop web v1 2 1 2000 1000\n", "shop web  0 0 0 0\n"} {
+		for _, want := range []string{"shop web v1 3 1 1 3000 1000\n", "shop web  0 0 0 0 0\n"} {
 			call := n.Accept(pb.MethodReportCalls)
 			Equal(t, call.Address, follow.Address)
 			report := Receive[pb.ReportCallsRequest](call)
 			d := report.Digests[0]
-			Equal(t, fmt.Sprintln(report.Service, d.Service, d.Version, d.Calls, d.Errors, d.TotalUs, d.SlowestUs), want)
+			Equal(t, fmt.Sprintln(report.Service, d.Service, d.Version, d.Calls, d.Errors, d.ClientErrors, d.TotalUs, d.SlowestUs), want)
 			call.Respond(&pb.ReportCallsResponse{})
 		}
 	})

@@ -80,8 +80,8 @@ func (t Target) HostPort() string { return net.JoinHostPort(t.Address, strconv.I
 // Pick chooses the instance for one call to a service, named "service" or "namespace/service". Only the first pick
 // of a service waits for the registry.
 //
-// Call done when the call has ended: with nil if the instance responded, or else with the error, so that further
-// picks avoid it for a while.
+// Call done when the call has ended: with nil if the instance responded, with [ErrRejected] if it rejected the
+// request, or else with the error, so that further picks avoid it for a while.
 func (c *Client) Pick(
 	ctx context.Context, service string, options ...QueryOption,
 ) (target Target, done func(error), err error) {
@@ -99,6 +99,8 @@ func (c *Client) Pick(
 		outcome := routing.NoResponse
 		if err == nil {
 			outcome = routing.Succeeded
+		} else if errors.Is(err, ErrRejected) {
+			outcome = routing.Rejected
 		} else if errors.Is(err, context.Canceled) {
 			outcome = routing.Abandoned
 		}

@@ -82,7 +82,7 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 		outcome := outcomeOf(&s, response, err)
 		latency := a.service.Done(a.target, a.start, outcome)
-		if outcome == routing.Succeeded && hasBody(response) {
+		if outcome.IsSuccess() && hasBody(response) {
 			response.Body = &watchedBody{source: response.Body, request: request, attempt: a, latency: latency, span: span}
 		} else {
 			span.End(outcome)
@@ -184,8 +184,10 @@ func leavesService(request *http.Request) bool {
 func outcomeOf(s *sender, response *http.Response, err error) routing.Outcome {
 	request := s.request
 	switch {
-	case err == nil && response.StatusCode < http.StatusInternalServerError:
+	case err == nil && response.StatusCode < http.StatusBadRequest:
 		return routing.Succeeded
+	case err == nil && response.StatusCode < http.StatusInternalServerError:
+		return routing.Rejected
 	case err == nil && response.StatusCode >= http.StatusBadGateway && response.StatusCode <= http.StatusGatewayTimeout:
 		return routing.Unavailable
 	case err == nil:

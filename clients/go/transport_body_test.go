@@ -31,14 +31,15 @@ func respondingWith(text string, closes bool) roundTripFunc {
 
 func nextFigures(n *Network) string {
 	call := n.Accept(pb.MethodReportCalls)
-	i := Receive[pb.ReportCallsRequest](call).Instances[0]
+	report := Receive[pb.ReportCallsRequest](call)
+	i := report.Instances[0]
 	call.Respond(&pb.ReportCallsResponse{})
-	return fmt.Sprintf("%s %d %d %v", i.Id, i.Calls, i.Errors, i.Latency.GetCounts())
+	return fmt.Sprintf("%s %d %d %d %v", i.Id, i.Calls, i.Errors, report.Digests[0].ClientErrors, i.Latency.GetCounts())
 }
 
 const (
 	halfABody            = "\r\nContent-Length: 4\r\n\r\nab"
-	oneSuccess, oneError = "a 1 0 [1]", "a 1 1 []"
+	oneSuccess, oneError = "a 1 0 0 [1]", "a 1 1 0 []"
 )
 
 func TestOnlyABrokenBodyIsAnError(t *testing.T) {
@@ -46,6 +47,8 @@ func TestOnlyABrokenBodyIsAnError(t *testing.T) {
 		"complete":     {"200 OK" + halfABody + "cd", "", oneSuccess, ""},
 		"truncated":    {"200 OK" + halfABody, "", oneError, "ERROR"},
 		"chunked":      {"200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n", "", oneError, "ERROR"},
+		"rejected":     {"404 Not Found" + halfABody + "cd", "", "a 1 0 1 [1]", ""},
+		"broken 404":   {"404 Not Found" + halfABody, "", oneError, "ERROR"},
 		"server error": {"500 Error" + halfABody, "", oneError, "ERROR"},
 		"closed":       {"200 OK" + halfABody, "closes", oneSuccess, ""},
 		"canceled":     {"200 OK" + halfABody, "cancels", oneSuccess, ""},

@@ -244,6 +244,8 @@ func outcomeOf(info balancer.DoneInfo) routing.Outcome {
 	case code == codes.DeadlineExceeded,
 		code == codes.Unknown, code == codes.Internal, code == codes.DataLoss, code == codes.ResourceExhausted:
 		return routing.Erred
+	case code == codes.OK, code == codes.Canceled:
+		return routing.Succeeded
 	}
-	return routing.Succeeded
+	return routing.Rejected
 }

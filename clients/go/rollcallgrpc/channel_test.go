@@ -117,6 +117,21 @@ func TestRetryPolicyAvoidsTheFailedInstance(t *testing.T) {
 	})
 }
 
+func TestRejectedCallsAreClientErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, conn := dial(t, "rollcall:///web", "{}")
+		n.Accept(pb.MethodFollow).Send(Answer("one", 1, "a"))
+		for _, code := range []codes.Code{codes.NotFound, codes.Unimplemented, codes.Canceled, codes.Internal} {
+			invoke(conn)
+			n.Accept(method).End(Failure(code, "", 0))
+		}
+		invoke(conn)
+		n.Accept(method).Respond(&pb.Endpoint{})
+		d := Receive[pb.ReportCallsRequest](n.Accept(pb.MethodReportCalls)).Digests[0]
+		Equal(t, fmt.Sprint(d.Calls, d.Errors, d.ClientErrors), "5 1 2")
+	})
+}
+
 func TestErrorsNameTheProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, test := range [][3]string{

@@ -22,6 +22,7 @@ func bucketOf(duration time.Duration) int {
 
 type counter struct {
 	calls, errors  uint32
+	clientErrors   uint32 // Among the successful calls.
 	total, slowest time.Duration
 	buckets        [bucketCount]uint32 // Only successful calls.
 }
@@ -29,6 +30,7 @@ type counter struct {
 func (c *counter) add(other *counter) {
 	c.calls += other.calls
 	c.errors += other.errors
+	c.clientErrors += other.clientErrors
 	c.total += other.total
 	c.slowest = max(c.slowest, other.slowest)
 	for i, count := range other.buckets {
@@ -42,6 +44,7 @@ func (c *counter) mean() float64 { return float64(c.total) / float64(max(1, c.ca
 // so each replaces a success, or else adds a call.
 func (c *counter) reconcile() {
 	c.calls = max(c.calls, c.errors)
+	c.clientErrors = min(c.clientErrors, c.calls-c.errors)
 	outcomes := c.errors
 	for _, count := range c.buckets {
 		outcomes += count

@@ -55,10 +55,10 @@ func TestBucketEdges(t *testing.T) {
 
 func TestQueriesOfAServiceAreAddedUp(t *testing.T) {
 	var one, two Meter
-	one.Count("v1", "a", ms, false)
-	two.Count("v1", "a", 2*ms, false)
-	two.Count("v2", "b", ms, true)
-	two.Count("", "", 0, true)
+	one.Count("v1", "a", ms, OK)
+	two.Count("v1", "a", 2*ms, OK)
+	two.Count("v2", "b", ms, Error)
+	two.Count("", "", 0, Error)
 	request := requestOf(&one, &two)
 	Equal(t, fmt.Sprint(len(request.Digests), len(request.Instances), totals(request)), "3 2 [4 2 2]")
 	Equal(t, instanceText(request, "a"), "v1 2 0 13 [1 0 0 0 1]")
@@ -69,11 +69,11 @@ func TestQueriesOfAServiceAreAddedUp(t *testing.T) {
 func TestUnremarkableInstancesAreLeftOut(t *testing.T) {
 	for _, count := range []int{1000, 1001, 2000, 2001, 7000} {
 		var m Meter
-		m.Count("v1", "failing", 0, true)
-		m.Count("v1", "slow", 2*ms, false)
-		m.Count("v1", "fast", ms, false)
+		m.Count("v1", "failing", 0, Error)
+		m.Count("v1", "slow", 2*ms, OK)
+		m.Count("v1", "fast", ms, OK)
 		for i := range count - 3 {
-			m.Count("v2", fmt.Sprint(i), time.Second, false)
+			m.Count("v2", fmt.Sprint(i), time.Second, OK)
 			Between(t, len(m.versions["v1"])+len(m.versions["v2"]), 0, maxCounters+2)
 		}
 		request := requestOf(&m)
@@ -90,7 +90,7 @@ func TestVersionsAndDigestsAreLimited(t *testing.T) {
 		for service := range test.services {
 			var m Meter
 			for version := range test.versions {
-				m.Count(fmt.Sprint(version), "a", ms, false)
+				m.Count(fmt.Sprint(version), "a", ms, OK)
 			}
 			report.Take("default", fmt.Sprint(service), &m)
 		}
@@ -103,13 +103,13 @@ func TestVersionsAndDigestsAreLimited(t *testing.T) {
 
 func TestLateErrorReplacesASuccess(t *testing.T) {
 	var m Meter
-	m.Count("v1", "same", ms, false)
-	m.Count("v1", "same", time.Second, false)
+	m.Count("v1", "same", ms, OK)
+	m.Count("v1", "same", time.Second, OK)
 	for _, id := range []string{"same", "busy", "idle"} {
 		m.FailLate("v1", id, time.Second)
 	}
-	m.Count("v1", "busy", ms, false)
-	m.Count("v1", "busy", ms, false)
+	m.Count("v1", "busy", ms, OK)
+	m.Count("v1", "busy", ms, OK)
 	request := requestOf(&m)
 	Equal(t, instanceText(request, "same"), "v1 2 1 13 [1]")
 	Equal(t, instanceText(request, "busy"), "v1 2 1 13 [1]")
@@ -119,15 +119,29 @@ func TestLateErrorReplacesASuccess(t *testing.T) {
 
 func TestLateErrorOfALeftOutInstanceAddsNoCall(t *testing.T) {
 	var m Meter
-	m.Count("v1", "fast", ms, false)
+	m.Count("v1", "fast", ms, OK)
 	for i := range maxCounters {
-		m.Count("v1", fmt.Sprint(i), time.Second, false)
+		m.Count("v1", fmt.Sprint(i), time.Second, OK)
 	}
 	m.FailLate("v1", "fast", ms)
 	Equal(t, totals(requestOf(&m)), [3]int{maxCounters + 1, 1, maxCounters})
 }
 
+func TestClientErrorsNeverExceedTheSuccesses(t *testing.T) {
+	for broken, want := range []uint32{3, 2, 1, 1} {
+		var m Meter
+		for _, id := range []string{"a", "a", "b"} {
+			m.Count("v1", id, ms, ClientError)
+		}
+		m.Count("v1", "b", ms, OK)
+		for range broken {
+			m.FailLate("v1", "a", ms)
+		}
+		Equal(t, requestOf(&m).Digests[0].ClientErrors, want)
+	}
+}
+
 func TestCountingAllocatesNothing(t *testing.T) {
 	var m Meter
-	Equal(t, testing.AllocsPerRun(100, func() { m.Count("v1", "a", ms, false) }), 0)
+	Equal(t, testing.AllocsPerRun(100, func() { m.Count("v1", "a", ms, OK) }), 0)
 }

@@ -16,6 +16,16 @@ const (
 	maxCounters = 2 * maxInstances
 )
 
+// Result is how an attempt counts.
+type Result int
+
+// The results.
+const (
+	OK          Result = iota
+	ClientError        // The instance rejected the request. It also counts as a success.
+	Error
+)
+
 // Meter counts the calls of one query since the last report. Its zero value is ready for concurrent use.
 type Meter struct {
 	mu        sync.Mutex
@@ -24,17 +34,20 @@ type Meter struct {
 }
 
 // Count adds an attempt. The version and id are empty if it found no instance.
-func (m *Meter) Count(version, id string, duration time.Duration, failed bool) {
+func (m *Meter) Count(version, id string, duration time.Duration, result Result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.counter(m.group(version), id)
 	c.calls++
 	c.total += duration
 	c.slowest = max(c.slowest, duration)
-	if failed {
+	if result == Error {
 		c.errors++
-	} else {
-		c.buckets[bucketOf(duration)]++
+		return
+	}
+	c.buckets[bucketOf(duration)]++
+	if result == ClientError {
+		c.clientErrors++
 	}
 }
 

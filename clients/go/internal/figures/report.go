@@ -50,14 +50,15 @@ func (r Report) Request() *pb.ReportCallsRequest {
 		}
 		sum := g.sum()
 		request.Digests = append(request.Digests, &pb.CallDigest{
-			Namespace: key.namespace,
-			Service:   key.service,
-			Version:   key.version,
-			Calls:     sum.calls,
-			Errors:    sum.errors,
-			TotalUs:   uint64(sum.total.Microseconds()),
-			SlowestUs: uint64(sum.slowest.Microseconds()),
-			Latency:   sum.latency(),
+			Namespace:    key.namespace,
+			Service:      key.service,
+			Version:      key.version,
+			Calls:        sum.calls,
+			Errors:       sum.errors,
+			ClientErrors: sum.clientErrors,
+			TotalUs:      uint64(sum.total.Microseconds()),
+			SlowestUs:    uint64(sum.slowest.Microseconds()),
+			Latency:      sum.latency(),
 		})
 	}
 	return request

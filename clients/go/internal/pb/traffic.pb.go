@@ -682,6 +682,7 @@ type FollowResponse struct {
 	FailOpen      FailOpenMode           `protobuf:"varint,8,opt,name=fail_open,json=failOpen,proto3,enum=rollcall.goclient.FailOpenMode" json:"fail_open,omitempty"`
 	StaleClusters []string               `protobuf:"bytes,9,rep,name=stale_clusters,json=staleClusters,proto3" json:"stale_clusters,omitempty"`
 	Excluded      []string               `protobuf:"bytes,10,rep,name=excluded,proto3" json:"excluded,omitempty"`
+	WarmUpMs      uint64                 `protobuf:"varint,11,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -784,6 +785,13 @@ func (x *FollowResponse) GetExcluded() []string {
 		return x.Excluded
 	}
 	return nil
+}
+
+func (x *FollowResponse) GetWarmUpMs() uint64 {
+	if x != nil {
+		return x.WarmUpMs
+	}
+	return 0
 }
 
 type Target struct {
@@ -3230,6 +3238,7 @@ type CallDigest struct {
 	SlowestUs     uint64                 `protobuf:"varint,6,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
 	Version       string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	Latency       *LatencyBuckets        `protobuf:"bytes,8,opt,name=latency,proto3" json:"latency,omitempty"`
+	ClientErrors  uint32                 `protobuf:"varint,9,opt,name=client_errors,json=clientErrors,proto3" json:"client_errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3318,6 +3327,13 @@ func (x *CallDigest) GetLatency() *LatencyBuckets {
 		return x.Latency
 	}
 	return nil
+}
+
+func (x *CallDigest) GetClientErrors() uint32 {
+	if x != nil {
+		return x.ClientErrors
+	}
+	return 0
 }
 
 type LatencyBuckets struct {
@@ -5113,7 +5129,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x0ecaller_service\x18\x03 \x01(\tR\rcallerService\x12\x16\n" +
 	"\x06prefer\x18\x04 \x03(\tR\x06prefer\x12#\n" +
 	"\rwith_metadata\x18\x05 \x01(\bR\fwithMetadata\x12!\n" +
-	"\fvia_gateways\x18\x06 \x01(\bR\vviaGateways\"\x96\x03\n" +
+	"\fvia_gateways\x18\x06 \x01(\bR\vviaGateways\"\xb4\x03\n" +
 	"\x0eFollowResponse\x12\x1b\n" +
 	"\tfollow_id\x18\x01 \x01(\x04R\bfollowId\x129\n" +
 	"\x06header\x18\x02 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x1a\n" +
@@ -5125,7 +5141,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\tfail_open\x18\b \x01(\x0e2\x1f.rollcall.goclient.FailOpenModeR\bfailOpen\x12%\n" +
 	"\x0estale_clusters\x18\t \x03(\tR\rstaleClusters\x12\x1a\n" +
 	"\bexcluded\x18\n" +
-	" \x03(\tR\bexcluded\"\xb5\x02\n" +
+	" \x03(\tR\bexcluded\x12\x1c\n" +
+	"\n" +
+	"warm_up_ms\x18\v \x01(\x04R\bwarmUpMs\"\xb5\x02\n" +
 	"\x06Target\x12?\n" +
 	"\bendpoint\x18\x01 \x01(\v2#.rollcall.goclient.ResolvedEndpointR\bendpoint\x12\x1a\n" +
 	"\bpriority\x18\x02 \x01(\rR\bpriority\x12\x14\n" +
@@ -5310,7 +5328,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\afailing\x18\x02 \x01(\bR\afailing\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"-\n" +
 	"\x14ReportHealthResponse\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\x83\x02\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xa8\x02\n" +
 	"\n" +
 	"CallDigest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
@@ -5321,7 +5339,8 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\n" +
 	"slowest_us\x18\x06 \x01(\x04R\tslowestUs\x12\x18\n" +
 	"\aversion\x18\a \x01(\tR\aversion\x12;\n" +
-	"\alatency\x18\b \x01(\v2!.rollcall.goclient.LatencyBucketsR\alatency\">\n" +
+	"\alatency\x18\b \x01(\v2!.rollcall.goclient.LatencyBucketsR\alatency\x12#\n" +
+	"\rclient_errors\x18\t \x01(\rR\fclientErrors\">\n" +
 	"\x0eLatencyBuckets\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\rR\x06counts\"\xa3\x01\n" +

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"rollcall.example/rollcall/internal/figures"
 )
 
 // Outcome is the end of one attempt.
@@ -12,11 +14,25 @@ type Outcome int
 // The outcomes.
 const (
 	Succeeded   Outcome = iota
+	Rejected            // Like Succeeded, but the figures count a client error.
 	Erred               // A server error. Only an outlier is avoided.
 	Abandoned           // Like Erred, but the caller gave up. The figures count it as an error only after maxCancelTime.
 	Unavailable         // The target responded that it cannot serve. It is avoided at once.
 	NoResponse          // Like Unavailable, but also drops a kept target.
 )
+
+// IsSuccess reports whether the target has worked, perhaps by rejecting the request.
+func (o Outcome) IsSuccess() bool { return o == Succeeded || o == Rejected }
+
+func (o Outcome) result(duration time.Duration) figures.Result {
+	switch {
+	case o == Succeeded, o == Abandoned && duration < maxCancelTime:
+		return figures.OK
+	case o == Rejected:
+		return figures.ClientError
+	}
+	return figures.Error
+}
 
 const (
 	minAvoidance  = time.Second
@@ -40,21 +56,20 @@ type health struct {
 func (h *health) isProven() bool { return h.lastSuccess > 0 && h.errors == 0 }
 
 // Missed records a call that found no target.
-func (s *Service) Missed() { s.Meter.Count("", "", 0, true) }
+func (s *Service) Missed() { s.Meter.Count("", "", 0, figures.Error) }
 
 // Done records the end of an attempt, and returns its duration.
 func (s *Service) Done(t *Target, start time.Time, outcome Outcome) time.Duration {
 	duration := time.Since(start)
-	failed := outcome != Succeeded
+	s.Meter.Count(t.Endpoint.Version, t.Endpoint.Id, duration, outcome.result(duration))
 	if outcome == Abandoned {
-		outcome, failed = Erred, duration >= maxCancelTime
+		outcome = Erred
 	}
-	s.Meter.Count(t.Endpoint.Version, t.Endpoint.Id, duration, failed)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.outcomes++
 	h := t.health
-	if outcome == Succeeded {
+	if outcome.IsSuccess() {
 		if h.avoidances > 0 {
 			s.refreshAt = time.Time{}
 		}

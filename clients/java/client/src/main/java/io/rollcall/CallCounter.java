@@ -11,6 +11,7 @@ final class CallCounter {
   private final int[] buckets = new int[BUCKETS];
   private int calls;
   private int errors;
+  private int clientErrors;
   private long totalMicros;
   private long slowestMicros;
 
@@ -32,6 +33,12 @@ final class CallCounter {
     }
   }
 
+  /** Counts a success in which the instance has rejected the request. */
+  void countClientError(long micros) {
+    count(false, micros);
+    clientErrors++;
+  }
+
   /**
    * Turns a success into an error. Members reject more errors than calls, so if the call was in an
    * earlier report, the most similar success stands in for it. Without one, the call counts again.
@@ -49,12 +56,14 @@ final class CallCounter {
     } else {
       buckets[nearest]--;
       errors++;
+      clientErrors = Math.min(clientErrors, calls - errors);
     }
   }
 
   void add(CallCounter other) {
     calls += other.calls;
     errors += other.errors;
+    clientErrors += other.clientErrors;
     totalMicros += other.totalMicros;
     slowestMicros = Math.max(slowestMicros, other.slowestMicros);
     for (int i = 0; i < BUCKETS; i++) {
@@ -75,6 +84,7 @@ final class CallCounter {
         CallDigest.newBuilder()
             .setCalls(calls)
             .setErrors(errors)
+            .setClientErrors(clientErrors)
             .setTotalUs(totalMicros)
             .setSlowestUs(slowestMicros);
     return calls == errors ? digest : digest.setLatency(latency());

@@ -65,6 +65,10 @@ final class CallReporter {
     counters.of(service, version, id).count(isError, micros);
   }
 
+  synchronized void countClientError(Service service, Destination instance, long micros) {
+    counters.of(service, instance.version(), instance.id()).countClientError(micros);
+  }
+
   /** A call that was counted as a success has failed after all. */
   synchronized void revoke(Service service, Destination instance, long micros) {
     counters.of(service, instance.version(), instance.id()).revoke(micros);

@@ -194,14 +194,20 @@ final class GrpcBalancer extends LoadBalancer {
 
         @Override
         public void streamClosed(Status status) {
-          pick.done(
-              switch (status.getCode()) {
+          Status.Code code = status.getCode();
+          Outcome outcome =
+              switch (code) {
                 case UNAVAILABLE -> responded ? Outcome.UNAVAILABLE : Outcome.NO_RESPONSE;
                 case DEADLINE_EXCEEDED -> responded ? Outcome.ERROR : Outcome.NO_RESPONSE;
                 case CANCELLED -> responded ? Outcome.SUCCESS : Outcome.ABANDONED;
                 case UNKNOWN, INTERNAL, DATA_LOSS, RESOURCE_EXHAUSTED -> Outcome.ERROR;
                 default -> Outcome.SUCCESS;
-              });
+              };
+          pick.done(
+              outcome,
+              outcome == Outcome.SUCCESS
+                  && code != Status.Code.OK
+                  && code != Status.Code.CANCELLED);
         }
       };
     }

@@ -140,8 +140,7 @@ final class HttpCall<T> {
     @Override
     public BodySubscriber<T> apply(ResponseInfo response) {
       responded = true;
-      var outcome = Outcome.ofHttpStatus(response.statusCode());
-      pick.done(outcome);
+      var outcome = pick.doneWithHttpStatus(response.statusCode());
       if (outcome == Outcome.UNAVAILABLE && isRepeatable()) {
         planRetry(false);
       }

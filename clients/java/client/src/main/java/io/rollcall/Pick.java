@@ -49,10 +49,26 @@ public final class Pick {
 
   /** Reports the outcome to the balancer and to the map. Only the first report counts. */
   public void done(Outcome outcome) {
-    Objects.requireNonNull(outcome, "outcome");
+    done(Objects.requireNonNull(outcome, "outcome"), false);
+  }
+
+  /**
+   * Like {@link #done} with {@link Outcome#ofHttpStatus}, but a status from 400 to 499 also counts
+   * as a client error.
+   *
+   * @return the outcome of the status
+   */
+  public Outcome doneWithHttpStatus(int status) {
+    var outcome = Outcome.ofHttpStatus(status);
+    done(outcome, status / 100 == 4);
+    return outcome;
+  }
+
+  /** Only a success can be a rejection. */
+  void done(Outcome outcome, boolean rejected) {
     if (!done.getAndSet(true)) {
       long micros = (System.nanoTime() - startNanos) / 1_000;
-      resolver.ended(node, ticket, outcome, micros);
+      resolver.ended(node, ticket, outcome, rejected, micros);
       if (outcome == Outcome.SUCCESS) {
         successMicros.set(micros);
       }

@@ -128,8 +128,12 @@ final class Resolver {
     reporter.count(service, "", "", true, 0);
   }
 
-  void ended(Balancer.Node node, int ticket, Outcome outcome, long micros) {
+  void ended(Balancer.Node node, int ticket, Outcome outcome, boolean rejected, long micros) {
     balancer.ended(node, ticket, outcome);
+    if (rejected) {
+      reporter.countClientError(service, node.destination(), micros);
+      return;
+    }
     reporter.count(
         service,
         node.destination().version(),

@@ -66,6 +66,13 @@ class BrokenBodyTest {
     assertEquals(List.of(1, 1), member.reportedCalls());
   }
 
+  @Test
+  void countsABrokenRejectionOnlyAsAnError() throws IOException {
+    serve(404);
+    assertThrows(IOException.class, () -> http.send(GET, onPart(() -> breaks.complete(null))));
+    assertEquals(List.of(1, 1, 0), member.reportedDigest());
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"closes", "cancels", "is interrupted", "throws"})
   void countsNoErrorIfTheCaller(String action) throws Exception {

@@ -20,6 +20,7 @@ import io.rollcall.v1.FollowRequest;
 import io.rollcall.v1.FollowResponse;
 import io.rollcall.v1.LocksGrpc;
 import io.rollcall.v1.RegistryGrpc;
+import io.rollcall.v1.ReportCallsRequest;
 import io.rollcall.v1.ReportCallsResponse;
 import io.rollcall.v1.ResolveRequest;
 import io.rollcall.v1.ResolvedEndpoint;
@@ -229,15 +230,25 @@ public final class ScriptedMember implements AutoCloseable {
 
   /** Returns the calls and errors of the instances in the next report. */
   public List<Integer> reportedCalls() {
+    return nextReport().getInstancesList().stream()
+        .flatMap(each -> Stream.of(each.getCalls(), each.getErrors()))
+        .toList();
+  }
+
+  /** Returns the calls, errors and client errors of the only digest in the next report. */
+  public List<Integer> reportedDigest() {
+    var digest = nextReport().getDigests(0);
+    return List.of(digest.getCalls(), digest.getErrors(), digest.getClientErrors());
+  }
+
+  private ReportCallsRequest nextReport() {
     reportClock.advance(hasReported ? REPORT_MS : 1_000);
     hasReported = true;
     var call = next(TrafficGrpc.getReportCallsMethod());
-    var instances = call.take().getInstancesList();
+    var report = call.take();
     call.send(ReportCallsResponse.newBuilder().setNextMs(REPORT_MS).build());
     eventually(() -> reportClock.hasTimerIn(REPORT_MS));
-    return instances.stream()
-        .flatMap(each -> Stream.of(each.getCalls(), each.getErrors()))
-        .toList();
+    return report;
   }
 
   /** Reserves a port without listening on it. */

@@ -53,7 +53,7 @@ final class GatewayMvcRetries extends ProxyExchangeHandlerFunction {
     var body = new TrackedBody(request);
     try {
       ServerResponse response = proxy.handle(body.request());
-      pick.done(Outcome.ofHttpStatus(response.statusCode().value()));
+      pick.doneWithHttpStatus(response.statusCode().value());
       // The gateway copies this stream later, after its filters.
       if (MvcUtils.<Object>getAttribute(request, RESPONSE_BODY) instanceof InputStream stream) {
         MvcUtils.putAttribute(request, RESPONSE_BODY, new BodyObserver(pick).observe(stream));

@@ -70,10 +70,10 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
       try {
         T result = request.apply(new RollcallInstance(serviceId, pick.destination(), pick));
         Outcome outcome =
-            result instanceof ClientHttpResponse response
-                ? Outcome.ofHttpStatus(response.getStatusCode().value())
-                : Outcome.SUCCESS;
-        pick.done(outcome);
+            pick.doneWithHttpStatus(
+                result instanceof ClientHttpResponse response
+                    ? response.getStatusCode().value()
+                    : 200);
         Optional<Pick> next =
             idempotent && outcome == Outcome.UNAVAILABLE ? pick.retry() : Optional.empty();
         if (next.isEmpty()) {

@@ -1,7 +1,6 @@
 package io.rollcall.spring;
 
 import io.rollcall.Destination;
-import io.rollcall.Outcome;
 import io.rollcall.Pick;
 import java.util.HashMap;
 import java.util.Map;
@@ -24,12 +23,6 @@ final class RollcallInstance extends DefaultServiceInstance {
 
   Pick pick() {
     return pick;
-  }
-
-  void done(Outcome outcome) {
-    if (pick != null) {
-      pick.done(outcome);
-    }
   }
 
   /** Spring puts the host into URIs unchanged, so an IPv6 address needs its brackets. */

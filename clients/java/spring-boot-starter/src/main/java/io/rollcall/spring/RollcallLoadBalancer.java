@@ -1,6 +1,7 @@
 package io.rollcall.spring;
 
 import io.rollcall.Outcome;
+import io.rollcall.Pick;
 import io.rollcall.RollcallException;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.loadbalancer.CompletionContext;
@@ -85,20 +86,24 @@ final class RollcallLoadBalancer
   @Override
   public void onComplete(CompletionContext<Object, ServiceInstance, Object> completion) {
     Response<ServiceInstance> chosen = completion.getLoadBalancerResponse();
-    if (chosen != null && chosen.getServer() instanceof RollcallInstance instance) {
-      instance.done(outcomeOf(completion));
+    if (chosen != null
+        && chosen.getServer() instanceof RollcallInstance instance
+        && instance.pick() != null) {
+      report(instance.pick(), completion);
     }
   }
 
-  private static Outcome outcomeOf(CompletionContext<?, ?, ?> completion) {
+  private static void report(Pick pick, CompletionContext<?, ?, ?> completion) {
     if (completion.getClientResponse() instanceof ResponseData response
         && response.getHttpStatus() != null) {
-      return Outcome.ofHttpStatus(response.getHttpStatus().value());
+      pick.doneWithHttpStatus(response.getHttpStatus().value());
+      return;
     }
-    return switch (completion.status()) {
-      case SUCCESS -> Outcome.SUCCESS;
-      case FAILED -> Outcome.NO_RESPONSE;
-      default -> Outcome.ABANDONED;
-    };
+    pick.done(
+        switch (completion.status()) {
+          case SUCCESS -> Outcome.SUCCESS;
+          case FAILED -> Outcome.NO_RESPONSE;
+          default -> Outcome.ABANDONED;
+        });
   }
 }

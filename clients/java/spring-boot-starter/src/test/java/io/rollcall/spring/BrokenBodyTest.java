@@ -81,7 +81,7 @@ class BrokenBodyTest extends StarterFixture {
         (request, options) -> {
           var instance = (RollcallInstance) context.getBean(LoadBalancerClient.class).choose("web");
           InputStream body = instance.getUri().toURL().openStream();
-          instance.done(Outcome.SUCCESS);
+          instance.pick().done(Outcome.SUCCESS);
           return Response.builder().request(request).status(200).body(body, null).build();
         };
     var get = Request.create(Request.HttpMethod.GET, "http://web/", Map.of(), null, null, null);

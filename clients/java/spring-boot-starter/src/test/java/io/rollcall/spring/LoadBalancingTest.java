@@ -37,6 +37,7 @@ import org.springframework.context.event.EventListener;
 import org.springframework.context.support.GenericApplicationContext;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.http.client.reactive.JdkClientHttpConnector;
+import org.springframework.web.client.HttpClientErrorException;
 import org.springframework.web.client.HttpServerErrorException;
 import org.springframework.web.client.RestTemplate;
 import org.springframework.web.reactive.function.client.WebClient;
@@ -135,6 +136,23 @@ class LoadBalancingTest extends StarterFixture {
         List.of("staging", "blue"), List.of(query.getNamespace(), query.getFilter().getTags(0)));
     assertEquals(List.of("503 /a"), member.arrivals());
     assertEquals("body 200", template.getForObject("http://web/a", String.class));
+  }
+
+  @Test
+  void reportsClientErrors() throws IOException {
+    context = withScriptedClient();
+    var web = context.getBean(WebClient.Builder.class).build();
+    var body =
+        web.get()
+            .uri("http://web/")
+            .exchangeToMono(response -> response.bodyToMono(String.class))
+            .toFuture();
+    member.resolve(member.backend(404));
+    assertEquals("body 404", result(body));
+    var template = context.getBean(RestTemplate.class);
+    assertThrows(
+        HttpClientErrorException.class, () -> template.getForObject("http://web/", String.class));
+    assertEquals(List.of(2, 0, 2), member.reportedDigest());
   }
 
   @Test
