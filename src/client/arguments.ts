@@ -269,6 +269,7 @@ export const checkArguments = {
     openTelemetry: anything,
     serviceName: text,
     reportCalls: flag,
+    passOverSlow: flag,
   }),
   register: objectOf({ instance: registration, lifetime, ...conditions, signal }, 'instance', 'lifetime'),
   batchRegister: objectOf(

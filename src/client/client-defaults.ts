@@ -1,6 +1,7 @@
 import { emitWarning, environmentValue, otherRuntime } from '../base/system-environment.ts';
 import { misspelt } from '../base/text/nearest-name.ts';
 import { checkArguments } from './arguments.ts';
+import { ClientError } from './client-error.ts';
 import type { ClientOptions } from './client-options.ts';
 import { defaultNamespace } from './convert.ts';
 import { checkInstanceId, checkNamespace, checkTimeout, checkZone } from './input-checks.ts';
@@ -28,6 +29,13 @@ function variable(name: string, check: (field: string, value: string) => void): 
   return value;
 }
 
+function flagVariable(name: string): boolean | undefined {
+  const value = environmentValue(name);
+  if (value === undefined) return undefined;
+  if (value !== 'true' && value !== 'false') throw ClientError.invalidField(name, 'must be true or false');
+  return value === 'true';
+}
+
 /**
  * Fills a client's namespace, zone and id into the options of its calls.
  * @internal
@@ -38,12 +46,13 @@ export class ClientDefaults {
   /** The program's name on the map, with its namespace. */
   readonly serviceName: string | undefined;
   readonly startTimeoutMs: number | undefined;
+  readonly passOverSlow: boolean;
   readonly warn: (message: string) => void;
   /** Undefined: `default`, which needs no filling in. */
   readonly #namespace: string | undefined;
 
   /** @throws ClientError INVALID_FIELD */
-  constructor({ id, namespace, onWarning, serviceName, startTimeoutMs, zone }: ClientOptions) {
+  constructor({ id, namespace, onWarning, passOverSlow, serviceName, startTimeoutMs, zone }: ClientOptions) {
     if (namespace) checkNamespace('namespace', namespace);
     if (zone) checkZone('zone', zone);
     if (id) checkInstanceId('id', id);
@@ -54,6 +63,7 @@ export class ClientDefaults {
     const isBare = this.#namespace !== undefined && serviceName?.includes('/') === false;
     this.serviceName = isBare ? `${namespace}/${serviceName}` : serviceName;
     this.startTimeoutMs = startTimeoutMs;
+    this.passOverSlow = passOverSlow ?? flagVariable('ROLLCALL_PASS_OVER_SLOW') ?? true;
     this.warn = onWarning ?? emitWarning;
     const runtime = otherRuntime();
     if (runtime)

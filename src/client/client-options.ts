@@ -73,6 +73,11 @@ export interface ClientOptions {
   readonly serviceName?: string | undefined;
   /** Report this program's call counts and outcomes for the service map. Default true. */
   readonly reportCalls?: boolean | undefined;
+  /**
+   * Give most calls of a much slower instance to the others, unless a call has a `policy` or a `key`. Default: the
+   * environment variable ROLLCALL_PASS_OVER_SLOW, else true.
+   */
+  readonly passOverSlow?: boolean | undefined;
   /** For simulations. Default: the clock of the system. */
   readonly clock?: Clock | undefined;
   /** For simulations. Default: the randomness of the system. */

@@ -48,7 +48,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _send_body(self, how: str) -> None:
         self.close_connection = True
-        self.send_response(500 if how == "500" else 200)
+        self.send_response(int(how) if how.isdigit() else 200)
         self.send_header(*(("Transfer-Encoding", "chunked") if "chunked" in how else ("Content-Length", "9")))
         self.end_headers()
         self.wfile.write(b"123456789" if how == "complete" else b"2\r\nab\r\n")

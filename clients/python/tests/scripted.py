@@ -140,9 +140,9 @@ class Cluster:
         self._pool.shutdown(wait=False)
 
 
-def serve(cluster: Cluster, *ports: int) -> None:
-    """Calls of any service try the ports in this order."""
-    targets = [target(f"web-{index}", port, priority=index) for index, port in enumerate(ports)]
+def serve(cluster: Cluster, *ports: int, equal: bool = False) -> None:
+    """Calls of any service try the ports in this order, unless they are `equal`."""
+    targets = [target(f"web-{index}", port, priority=0 if equal else index) for index, port in enumerate(ports)]
 
     def answer(call: Call) -> None:
         while not call.input_ended:

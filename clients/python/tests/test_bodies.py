@@ -47,6 +47,20 @@ def test_a_broken_body_is_one_error(client: Client, connect: Connect) -> None:
     assert figures(client) == SUCCESS
 
 
+def test_client_errors_never_include_errors(client: Client, connect: Connect) -> None:
+    def take() -> list[tuple[int, int, int]]:
+        report = report_of(("", "web", feed.take_counts()) for feed in client._core.engine().follower.feeds.values())
+        return [(each.calls, each.errors, each.client_errors) for each in report.digests]
+
+    send = connect()
+    for status in (200, 400, 429, 499, 500):
+        send("GET", f"http://web/{status}")
+    assert take() == [(5, 1, 3)]
+    with pytest.raises(BREAKS):
+        send("GET", "http://web/body/404")
+    assert take() == [(1, 1, 0)]
+
+
 def test_a_raw_body_breaks_after_its_report(client: Client, session: requests.Session) -> None:
     raw = session.get("http://web/body/truncated", stream=True).raw
     assert type(raw) is urllib3.HTTPResponse

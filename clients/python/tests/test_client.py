@@ -38,6 +38,7 @@ from rollcall_client import _wire as wire
         ("token_file", {"token_file": "hunter2"}),
         ("token_file", {"token": "hunter2", "token_file": __file__}),
         ("ca", {"ca": "-----BEGIN nonsense"}),
+        ("pass_over_slow", {"pass_over_slow": "false"}),
         ("key", {"certificate": __file__}),
     ],
 )

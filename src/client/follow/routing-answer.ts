@@ -21,13 +21,15 @@ export interface RoutingAnswer {
   readonly whyEmpty: string;
   /** False under the policy `fail-open off`. */
   readonly failsOpen: boolean;
+  /** Above 0: the shares include a warm-up. Absent in a watch, and in older cache files. */
+  readonly warmUpMs?: number;
   readonly staleClusters: readonly string[];
   readonly excluded: readonly string[];
 }
 
 /** @internal */
 export function fromFollowResponse(response: rollcall.v1.FollowResponse): RoutingAnswer {
-  const { degraded, excluded, failOpen, staleClusters, whyEmpty } = response;
+  const { degraded, excluded, failOpen, staleClusters, warmUpMs, whyEmpty } = response;
   const { clusterId, revision } = fromHeader(response.header);
   const targets = (response.targets as rollcall.v1.Target[]).flatMap(
     ({ endpoint, group, incarnation, priority, share }) => {
@@ -39,5 +41,5 @@ export function fromFollowResponse(response: rollcall.v1.FollowResponse): Routin
     },
   );
   const failsOpen = failOpen !== rollcall.v1.FailOpenMode.FAIL_OPEN_MODE_OFF;
-  return { clusterId, revision, targets, degraded, whyEmpty, failsOpen, staleClusters, excluded };
+  return { clusterId, revision, targets, degraded, whyEmpty, failsOpen, warmUpMs, staleClusters, excluded };
 }

@@ -120,7 +120,7 @@ function reportingPicker(grpc: Grpc, picker: experimental.Picker): experimental.
 }
 
 /**
- * Makes `round_robin` skip instances after consecutive failures. The outlier detection of grpc-js needs several calls
+ * Makes `round_robin` skip slow and failing instances. The outlier detection of grpc-js needs several calls
  * to an instance in each interval, which a slow caller, or one that waits for a hung instance, never makes.
  */
 function avoidingPicker(picker: experimental.Picker, service: ObservedService): experimental.Picker {
@@ -130,6 +130,8 @@ function avoidingPicker(picker: experimental.Picker, service: ObservedService): 
   return {
     pick: (args) => {
       let result = picker.pick(args);
+      // `round_robin` cannot be told whom to pick, so the call of a slow instance goes to the next in turn.
+      if (resolver.passesOver(idOf(result))) result = picker.pick(args);
       // If only avoided instances are connected, the last pick stands.
       for (let left = resolver.avoided; left > 0 && resolver.isAvoided(idOf(result)); left--)
         result = picker.pick(args);

@@ -16,15 +16,22 @@ export interface ObservedService {
 /** UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, INTERNAL, UNAVAILABLE and DATA_LOSS count as instance faults. */
 export const faultCodes: ReadonlySet<number> = new Set([2, 4, 8, 13, 14, 15]);
 
+const cancelled = 1;
+
+/** Whether a status is a client error, such as NOT_FOUND. */
+export function isRejection(code: number): boolean {
+  return code > cancelled && !faultCodes.has(code);
+}
+
 /** The trace of each call. grpc-js picks again after a wait or a failure, and by then the context is lost. */
 const traces = new WeakMap<object, { readonly parent: TraceContext; attempts: number }>();
 
-/** Counts each attempt for the map, and gives it a span. */
+/** Counts and times each attempt, and gives it a span. A picker sees only the end of a call, not its headers. */
 export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: ObservedService): experimental.Picker {
   const { COMPLETE, QUEUE } = grpc.experimental.PickResultType;
   const { clock, resolver } = of;
   const end = (span: CallSpan | undefined, durationMs: number, code: number, endpoint?: ResolvedEndpoint): void => {
-    resolver.counted(durationMs, faultCodes.has(code), endpoint);
+    resolver.counted(durationMs, faultCodes.has(code), endpoint, isRejection(code));
     const name = grpc.status[code] ?? 'UNKNOWN';
     if (span?.isRecording) span.set({ 'rpc.system.name': 'grpc', 'rpc.status_code': name });
     span?.end(code === 0 ? undefined : name);
@@ -52,10 +59,16 @@ export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: Obse
       }
       if (span !== undefined) for (const [name, value] of Object.entries(span.headers())) metadata.set(name, value);
       const startMs = clock.monotonicMs();
+      let stop: ((isError: boolean) => void) | undefined;
       return {
         ...result,
+        onCallStarted: () => {
+          result.onCallStarted?.();
+          stop = endpoint && resolver.timed(endpoint.id);
+        },
         onCallEnded: (code, details, trailer) => {
           onCallEnded?.(code, details, trailer);
+          stop?.(code === cancelled || faultCodes.has(code));
           end(span, clock.monotonicMs() - startMs, code, endpoint);
         },
       };

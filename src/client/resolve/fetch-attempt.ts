@@ -3,7 +3,7 @@ import { finished, type Readable } from 'node:stream';
 import { ReadableStream } from 'node:stream/web';
 import type { Agent } from 'undici';
 import { isError } from '../../base/is-error.ts';
-import { isUnavailable } from '../../domain/balance/retries.ts';
+import { isClientError, isUnavailable } from '../../domain/balance/retries.ts';
 import { callFailure } from '../../domain/call-failure.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
 import type { StreamedBody } from './streamed-body.ts';
@@ -87,7 +87,9 @@ export async function attemptAt(server: PickedEndpoint, call: FetchCall): Promis
 /** Gives the outcome to the resolver. */
 export function report({ bodyFailed, done }: PickedEndpoint, call: FetchCall, { failed, response }: Attempt): void {
   const { signal } = call.request;
-  done({ failed, erred: (response?.status ?? 0) >= 500, abandoned: !response && signal?.aborted === true });
+  const status = response?.status ?? 0;
+  const abandoned = !response && signal?.aborted === true;
+  done({ failed, erred: status >= 500, abandoned, rejected: isClientError(status), throttled: status === 429 });
   const body: unknown = response?.body;
   // A replaced `fetch` may have another kind of body.
   if (!(body instanceof ReadableStream)) return;

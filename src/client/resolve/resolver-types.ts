@@ -27,9 +27,12 @@ export interface ResolverOptions
    * @internal
    */
   readonly isTemporary?: boolean | undefined;
-  /** Default `weighted-round-robin`. */
+  /** Default: `weighted-round-robin` that passes over a slow instance; see the client's `passOverSlow`. */
   readonly policy?: Policy | undefined;
-  /** How long the share of a new instance grows, ms; default 10,000. 0: it gets its full share at once. */
+  /**
+   * How long the share of a new instance grows, ms; default 10,000. 0: it gets its full share at once. A warm-up of the
+   * service replaces this, except for an instance that returns after failed calls.
+   */
   readonly slowStartMs?: number | undefined;
   /** Called after the instances have changed. */
   readonly onChange?: (() => void) | undefined;
@@ -60,7 +63,7 @@ export interface ClientFetchOptions extends FetchOptions {
 /** Where to send the next call. */
 export interface PickedEndpoint extends ResolvedEndpoint {
   /**
-   * Call this when the call ends: `least-loaded` and `consistent-hash` count calls in flight. Report a failure if the
+   * Call this when the call ends: the policies use its duration and the calls in flight. Report a failure if the
    * instance was unreachable or could not respond, and it is avoided for a while.
    */
   readonly done: (outcome?: Outcome) => void;

@@ -76,7 +76,8 @@ export class ServiceResolver {
     this.#parts = parts;
     const { clock, defaults, random } = parts;
     const roll = (): number => random.below('pick', rollRange) / rollRange;
-    this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs }, roll);
+    const passOverSlow = options.policy === undefined && defaults.passOverSlow;
+    this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs, passOverSlow }, roll);
     this.#kept = new KeptTargets(clock, filter, () => this.#update());
     this.#feed = new RoutingFeed(service, options, parts, {
       onAnswer: (answer) => this.#take(answer),
@@ -119,6 +120,7 @@ export class ServiceResolver {
     }
     const { id } = picked;
     this.started(id);
+    const stop = this.#balancer.timed(id, startMs);
     let isOpen = true;
     let isError = false;
     let latencyMs: number | undefined;
@@ -132,9 +134,11 @@ export class ServiceResolver {
       isOpen = false;
       const endMs = clock.monotonicMs();
       this.#balancer.ended(id, endMs, outcome);
+      stop?.(endMs, Boolean(outcome.failed || outcome.erred || outcome.abandoned || outcome.throttled));
       isError ||= Boolean(outcome.failed || outcome.erred || (outcome.abandoned && this.#hangs(id, startMs, endMs)));
       latencyMs ??= endMs - startMs;
       this.#meter?.add(endMs - startMs, isError, picked.version, id, latencyMs);
+      if (!isError && (outcome.rejected || outcome.throttled)) this.#meter?.rejected(picked.version, id);
       // An error response proves that the connection works.
       if (outcome.failed && !outcome.erred) this.unreachable(id);
     };
@@ -152,6 +156,21 @@ export class ServiceResolver {
     const except = this.#kept.exceptions(options.except);
     const picked = this.#balancer.pick(nowMs, except === options.except ? options : { ...options, except });
     return picked && endpointOf(picked);
+  }
+
+  /** @internal */
+  passesOver(id: string): boolean {
+    return this.#balancer.passesOver(id, this.#parts.clock.monotonicMs());
+  }
+
+  /**
+   * Measures the latency of a call that begins now, until the returned function is called.
+   * @internal
+   */
+  timed(id: string): (isError: boolean) => void {
+    const { clock } = this.#parts;
+    const stop = this.#balancer.timed(id, clock.monotonicMs());
+    return (isError) => stop?.(clock.monotonicMs(), isError);
   }
 
   /** @internal */
@@ -182,8 +201,9 @@ export class ServiceResolver {
    * Records a call for the service map.
    * @internal
    */
-  counted(durationMs: number, isError: boolean, instance?: ResolvedEndpoint): void {
+  counted(durationMs: number, isError: boolean, instance?: ResolvedEndpoint, isRejected: boolean = false): void {
     this.#meter?.add(durationMs, isError, instance?.version, instance?.id);
+    if (isRejected) this.#meter?.rejected(instance?.version, instance?.id);
   }
 
   /** @internal */
@@ -320,8 +340,12 @@ export class ServiceResolver {
     this.#balancer.update(targets, this.#parts.clock.monotonicMs());
     // Instances that fail-open brings back are already warm. A slow start would overload the remaining healthy ones.
     if (this.#answer?.degraded) this.#balancer.endSlowStart();
+    const hasWarmUp = Boolean(this.#answer?.warmUpMs);
+    // `round-robin` ignores the shares, and with them the warm-up.
+    if (hasWarmUp && this.#options.policy !== 'round-robin') this.#balancer.endSlowStart();
     this.#isRouted =
       isKeeping ||
+      hasWarmUp ||
       Boolean(this.#options.zone) ||
       targets.some(({ cluster, group }) => group > 0 || cluster !== undefined);
     this.#reachable = targets.map(endpointOf);

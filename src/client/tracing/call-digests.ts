@@ -71,8 +71,8 @@ function totalOf({ counters }: Group): CallCounter {
   return total;
 }
 
-function countsOf({ calls, errors, slowestUs, totalUs }: CallCounter) {
-  return { calls, errors, totalUs, slowestUs };
+function countsOf({ calls, clientErrors, errors, slowestUs, totalUs }: CallCounter) {
+  return { calls, errors, clientErrors, totalUs, slowestUs };
 }
 
 function bucketsOf({ latency: { counts, first } }: CallCounter) {

@@ -7,6 +7,7 @@ const versionsMax = 16;
 export class CallCounter {
   calls = 0;
   errors = 0;
+  clientErrors = 0;
   totalUs = 0;
   slowestUs = 0;
   readonly #buckets = new Map<number, number>();
@@ -39,11 +40,13 @@ export class CallCounter {
     if (nearest === undefined) return this.count(durationUs, true);
     this.#addTo(nearest, -1);
     this.errors += 1;
+    this.clientErrors = Math.min(this.clientErrors, this.calls - this.errors);
   }
 
   add(other: CallCounter): void {
     this.calls += other.calls;
     this.errors += other.errors;
+    this.clientErrors += other.clientErrors;
     this.totalUs += other.totalUs;
     this.slowestUs = Math.max(this.slowestUs, other.slowestUs);
     for (const [bucket, count] of other.#buckets) this.#addTo(bucket, count);
@@ -78,6 +81,11 @@ export class CallMeter {
     latencyMs: number = durationMs,
   ): void {
     this.#counterOf(version, id).count(Math.round(durationMs * 1_000), isError, Math.round(latencyMs * 1_000));
+  }
+
+  /** The call that was just added as a success is a client error. */
+  rejected(version: string = '', id: string = ''): void {
+    this.#counterOf(version, id).clientErrors += 1;
   }
 
   /** A call that was added as a success has failed after all. */

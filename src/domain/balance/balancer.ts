@@ -1,6 +1,8 @@
 import { priorities } from '../routing/routing.ts';
+import { CallCost } from './call-cost.ts';
 import { type HashRing, hashRing, loadBound, nodesFor } from './hash-ring.ts';
 import { capacityFactors, capacityOf, type LoadReport } from './load-report.ts';
+import { Peers } from './peers.ts';
 import { evenRoll, localZoneShare, placeAt, type Share, type Shares, sharesOf } from './shares.ts';
 
 /** How to choose among the instances that can be called. */
@@ -25,6 +27,8 @@ export interface BalancerOptions {
   readonly zone: string;
   /** Ramp-up time of a new instance, in ms; 0: it gets its full share at once. */
   readonly slowStartMs: number;
+  /** Gives most calls of a slow instance to its peers. Default false. */
+  readonly passOverSlow?: boolean;
 }
 
 export interface Target {
@@ -49,9 +53,16 @@ export interface Outcome {
   readonly erred?: boolean;
   /** The caller gave up before a response began. Counts like `erred`. */
   readonly abandoned?: boolean;
+  /** The instance rejected the request, with a status from 400 to 499. Reports count it as a client error. */
+  readonly rejected?: boolean;
+  /** The status was 429. Like an error, it does not make the instance look fast. */
+  readonly throttled?: boolean;
   /** The load that the server reported. */
   readonly load?: LoadReport | undefined;
 }
+
+/** Ends the measurement of a call; see `CallCost.end`. */
+export type Stopwatch = (nowMs: number, isError: boolean) => void;
 
 export interface Wish {
   /** For `consistent-hash`; without it, any instance. */
@@ -82,6 +93,7 @@ export const balancerBounds = {
 /** A balancer's state for one instance. */
 interface Server<Target> {
   readonly target: Target;
+  readonly cost: CallCost;
   /** When its slow start begins; in the future while it is avoided. */
   startedMs: number;
   /** Calls in flight. */
@@ -114,6 +126,8 @@ export class Balancer<T extends Target> {
   #sharesUntilMs = 0;
   /** Built on first use and cached until the next update. */
   #ring: HashRing<Server<T>> | undefined;
+  /** By `sideOf`; empty without `passOverSlow`. */
+  #peers: ReadonlyMap<number, Peers<Server<T>>> = new Map();
   #avoided: readonly T[] = [];
   #successes = 0;
   #turn = 0;
@@ -150,7 +164,8 @@ export class Balancer<T extends Target> {
 
   /** Gives new instances their full share now. Instances whose calls have failed still ramp up slowly. */
   endSlowStart(): void {
-    for (const server of this.#order) if (server.failures === 0) server.startedMs = Number.NEGATIVE_INFINITY;
+    const never = Number.NEGATIVE_INFINITY;
+    for (const server of this.#order) if (server.avoidedUntilMs === never) server.startedMs = never;
     this.#sharesUntilMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -161,7 +176,10 @@ export class Balancer<T extends Target> {
     const isLeft = (server: Server<T>): boolean => except?.has(server.target.id) !== true;
     const { policy } = this.#options;
     const picked = policy === 'consistent-hash' ? this.#ofKey(key ?? `${this.#roll()}`, isLeft) : this.#draw();
-    if (picked !== undefined && isLeft(picked)) return picked.target;
+    if (picked !== undefined && isLeft(picked)) {
+      const faster = key === undefined ? this.#insteadOf(picked, nowMs) : undefined;
+      return (faster !== undefined && isLeft(faster) ? faster : picked).target;
+    }
     const others = this.#open.filter(isLeft);
     // An avoided server is better than none.
     const left = preferred(others.length > 0 ? others : this.#order.filter(isLeft));
@@ -172,6 +190,20 @@ export class Balancer<T extends Target> {
   avoided(nowMs: number): readonly T[] {
     if (nowMs >= this.#sharesUntilMs) this.#share(nowMs);
     return this.#avoided;
+  }
+
+  /** For a caller that picks by itself: whether this call should go to another instance. */
+  passesOver(id: string, nowMs: number): boolean {
+    if (nowMs >= this.#sharesUntilMs) this.#share(nowMs);
+    const server = this.#servers.get(id);
+    return server !== undefined && this.#insteadOf(server, nowMs) !== undefined;
+  }
+
+  /** Begins to measure the latency of a call. Undefined: nothing would use it. */
+  timed(id: string, nowMs: number): Stopwatch | undefined {
+    const cost = this.#options.passOverSlow ? this.#servers.get(id)?.cost : undefined;
+    const call = cost?.begin(nowMs);
+    return call && ((endMs, isError) => cost?.end(call, endMs, isError));
   }
 
   /** A call to the instance begins. */
@@ -216,6 +248,10 @@ export class Balancer<T extends Target> {
     server.failures++;
     server.successesSeen = this.#successes;
     this.#sharesUntilMs = nowMs;
+  }
+
+  #insteadOf(first: Server<T>, nowMs: number): Server<T> | undefined {
+    return this.#peers.get(sideOf(first.target, this.#options.zone))?.insteadOf(first, nowMs, this.#roll);
   }
 
   #draw(): Server<T> | undefined {
@@ -265,6 +301,7 @@ export class Balancer<T extends Target> {
       return { weight: own * Math.max(slowStartMin, grown), isNear: target.priority === priorities.called };
     });
     this.#open = open;
+    if (this.#options.passOverSlow) this.#peers = peersOf(open, shares, zone);
     this.#avoided = this.#order.flatMap((each) => (!each.isOpen && each.avoidedUntilMs > nowMs ? [each.target] : []));
     // Avoided instances count as absent, so calls may spill over to the standby zones.
     this.#shares = sharesOf(shares, localZoneShare(open.filter(isCalled).length, this.#order.filter(isCalled).length));
@@ -275,16 +312,33 @@ export class Balancer<T extends Target> {
   }
 }
 
+/** Equal for targets of one priority on the same side of the zone boundary. */
+function sideOf(target: Target, zone: string): number {
+  return 2 * target.priority + Number(zone !== '' && target.zone === zone);
+}
+
+function peersOf<S extends Server<Target>>(
+  open: readonly S[],
+  shares: readonly Share[],
+  zone: string,
+): Map<number, Peers<S>> {
+  const sides = new Map<number, Map<S, number>>();
+  for (const [i, server] of open.entries()) {
+    const side = sideOf(server.target, zone);
+    sides.set(side, (sides.get(side) ?? new Map<S, number>()).set(server, (shares[i] as Share).weight));
+  }
+  return new Map(Array.from(sides, ([side, weights]) => [side, new Peers(weights)]));
+}
+
 /** Removes the weights from the shares, but keeps the division between the caller's zone and the others. */
 function evenShares(servers: readonly Server<Target>[], zone: string): (target: Target) => number {
-  const sideOf = (target: Target): number => 2 * target.priority + Number(zone !== '' && target.zone === zone);
   const sides = new Map<number, { readonly sum: number; readonly count: number }>();
   for (const { target } of servers) {
-    const { count = 0, sum = 0 } = sides.get(sideOf(target)) ?? {};
-    sides.set(sideOf(target), { sum: sum + target.share, count: count + 1 });
+    const { count = 0, sum = 0 } = sides.get(sideOf(target, zone)) ?? {};
+    sides.set(sideOf(target, zone), { sum: sum + target.share, count: count + 1 });
   }
   return (target) => {
-    const { count = 1, sum = 1 } = sides.get(sideOf(target)) ?? {};
+    const { count = 1, sum = 1 } = sides.get(sideOf(target, zone)) ?? {};
     return sum / count;
   };
 }
@@ -292,7 +346,7 @@ function evenShares(servers: readonly Server<Target>[], zone: string): (target: 
 function newServer<Target>(target: Target, startedMs: number, calls: number): Server<Target> {
   const never = Number.NEGATIVE_INFINITY;
   const news = { failures: 0, avoidedUntilMs: never, isOpen: false, capacity: undefined, reportedMs: never };
-  return { target, startedMs, calls, errors: 0, successesSeen: 0, ...news };
+  return { target, cost: new CallCost(), startedMs, calls, errors: 0, successesSeen: 0, ...news };
 }
 
 /**

@@ -3,7 +3,7 @@ import { gatewayProtocol } from '../routing/fallback.ts';
 import { priorities } from '../routing/routing.ts';
 import { mixed } from '../../base/random.ts';
 import { partAt } from '../routing/route-parts.ts';
-import { Balancer, type BalancerOptions, type Outcome, type Target, type Wish } from './balancer.ts';
+import { Balancer, type BalancerOptions, type Outcome, type Stopwatch, type Target, type Wish } from './balancer.ts';
 import { evenRoll } from './shares.ts';
 
 export interface GroupTarget extends Target {
@@ -112,6 +112,14 @@ export class RoutedBalancer<T extends GroupTarget> {
       all = all.length === 0 ? some : all.concat(some);
     }
     return all;
+  }
+
+  passesOver(id: string, nowMs: number): boolean {
+    return this.#byTarget.get(id)?.passesOver(id, nowMs) === true;
+  }
+
+  timed(id: string, nowMs: number): Stopwatch | undefined {
+    return this.#byTarget.get(id)?.timed(id, nowMs);
   }
 
   started(id: string): void {

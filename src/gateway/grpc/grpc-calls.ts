@@ -6,7 +6,7 @@ import type { CallSpan } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { parseLoad, trailerKey } from '../../client/grpc-js/load-trailer.ts';
-import { faultCodes } from '../../client/grpc-js/observed-picker.ts';
+import { faultCodes, isRejection } from '../../client/grpc-js/observed-picker.ts';
 import type { PickedEndpoint, PickOptions } from '../../client/resolve/resolver-types.ts';
 import { type InstanceConnection, InstanceConnections } from '../instance-connections.ts';
 import { InstanceProblem, Problem } from '../problem.ts';
@@ -112,9 +112,11 @@ export class GrpcCalls {
     void response.ended.then(() => {
       call.signal.removeEventListener('abort', left);
       const load = response.trailers?.[trailerKey];
+      const code = Number(response.trailers?.['grpc-status']);
       server.done({
         failed: !call.signal.aborted && response.isFailure,
-        erred: faultCodes.has(Number(response.trailers?.['grpc-status'])),
+        erred: faultCodes.has(code),
+        rejected: isRejection(code),
         abandoned: call.signal.aborted && response.headers === undefined,
         load: load === undefined ? undefined : parseLoad(Buffer.from(String(load), 'base64')),
       });

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Dispatcher } from 'undici';
 import type { HttpCall } from './http-call.ts';
-import { isIdempotent, isUnavailable } from '../../domain/balance/retries.ts';
+import { isClientError, isIdempotent, isUnavailable } from '../../domain/balance/retries.ts';
 import { callFailure } from '../../domain/call-failure.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
@@ -37,7 +37,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #isLate = false;
   /** Undefined until a response is being forwarded to the caller. */
   #failed: boolean | undefined;
-  #erred = false;
+  #status = 0;
   #hasBody = false;
   #awaitsCaller = false;
   /** The response to the caller has closed, so later errors are not the instance's fault. */
@@ -87,7 +87,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const { call, clock, mayRetry, resolve, server } = this.#options;
     const { request, response } = call;
     const failed = isUnavailable(status);
-    this.#erred = status >= 500;
+    this.#status = status;
     if (failed && this.#mayRepeat() && mayRetry(`${status}`)) {
       this.#end(true);
       resolve('again');
@@ -187,7 +187,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#late?.cancel();
     this.#options.call.response.off('close', this.#closed);
     this.#options.server.cut?.removeEventListener('abort', this.#cut);
-    this.#options.server.done({ failed, erred: this.#erred, abandoned });
+    const status = this.#status;
+    this.#options.server.done({ failed, erred: status >= 500, abandoned, rejected: isClientError(status) });
   }
 }
 

@@ -2,7 +2,7 @@ import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, req
 import { request as sendSecurely } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { CalledService } from './http-call.ts';
-import { isIdempotent } from '../../domain/balance/retries.ts';
+import { isClientError, isIdempotent } from '../../domain/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
@@ -44,8 +44,12 @@ export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
   for (;;) {
     const server = attempts.next();
     const result = await attempt(call, server, body);
-    server.done(typeof result === 'number' ? { erred: result >= 500, abandoned: result === 499 } : { failed: true });
-    if (typeof result === 'number') return result;
+    if (typeof result === 'number') {
+      const abandoned = result === 499;
+      server.done({ erred: result >= 500, abandoned, rejected: !abandoned && isClientError(result) });
+      return result;
+    }
+    server.done({ failed: true });
     const { error, isLate, wasSent } = result;
     const isRepeatable =
       !wasSent || (server.protocol !== gatewayProtocol && body.length === 0 && isIdempotent(method, false));

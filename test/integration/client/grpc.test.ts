@@ -3,6 +3,7 @@ import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
+import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { register, type RegisterOptions } from '../../../src/client/grpc.ts';
 import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
 import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
@@ -15,10 +16,13 @@ afterEach(() => {
   for (const close of closing.splice(0).reverse()) close();
 });
 
+/** For tests that count turns, which a pause of the machine would change. */
+const inTurn = { passOverSlow: false };
+
 /** A registry, with `rollcall:` targets that use it. */
-async function registered(options: RegisterOptions = {}): Promise<RegistryDouble> {
+async function registered(options: RegisterOptions = {}, own: ClientOptions = {}): Promise<RegistryDouble> {
   const registry = await RegistryDouble.start();
-  const client = new RollcallClient({ servers: registry.address });
+  const client = new RollcallClient({ servers: registry.address, ...own });
   closing.push(
     () => registry.kill(),
     () => client.close(),
@@ -203,7 +207,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
   });
 
   it('avoids an instance after five failures in a row, whatever the call rate', async () => {
-    const registry = await registered(options);
+    const registry = await registered(options, inTurn);
     const [a] = (await Promise.all(['a', 'b'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
     const client = greeterClient();
     await expect.poll(() => responses(client, 2), { timeout: 20_000 }).toEqual({ a: 1, b: 1 });
@@ -214,6 +218,24 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     await responses(client, 10);
     expect(await responses(client, 10)).toEqual({ b: 10 });
   });
+});
+
+it.each<[RegisterOptions, ClientOptions, number]>([
+  [{}, {}, 20],
+  [{ slowStartMs: 0 }, {}, 11],
+  [{}, inTurn, 110],
+  [{ policy: 'weighted-round-robin', slowStartMs: 0 }, {}, 110],
+])('with %j and %j, the slower of two servers gets %i of 220 calls', async (options, own, share) => {
+  const registry = await registered(options, own);
+  const [slow] = (await Promise.all(['slow', 'fast'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
+  // Only calls to the slow server take time.
+  const startMs = new SystemClock().monotonicMs();
+  const clock = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockImplementation(() => startMs + 100 * slow.calls);
+  closing.push(() => clock.mockRestore());
+  const client = greeterClient();
+  await expect.poll(() => responses(client, 20), { timeout: 20_000 }).toSatisfy((all) => Object.keys(all).length === 2);
+  await responses(client, 20);
+  expect(await responses(client, 220)).toEqual({ slow: share, fast: 220 - share });
 });
 
 describe('server load reporting', () => {
@@ -287,7 +309,7 @@ describe('register', () => {
   });
 
   it("keeps the program's method config and balancer", async () => {
-    const registry = await registered();
+    const registry = await registered({}, inTurn);
     const [a] = await Promise.all(['a', 'b', 'c'].map((id) => greeter(registry, id)));
     const retryPolicy = {
       maxAttempts: 5,

@@ -105,9 +105,12 @@ it('rollcall:/// applies a new route without losing calls', async () => {
     'greeter',
     greeters.map(({ id, port }) => ({ port, version: id })),
   );
-  register(grpc, client);
+  // A pause of the machine must not change the equal shares.
+  const inTurn = new RollcallClient({ servers: registry.address, passOverSlow: false });
+  register(grpc, inTurn);
   const caller = new GreeterClient('rollcall:///greeter', {});
   onTestFinished(() => {
+    inTurn.close();
     caller.close();
     for (const greeter of greeters) greeter.kill();
   });

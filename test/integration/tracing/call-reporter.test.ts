@@ -85,6 +85,24 @@ it('turns a success into an error, also after its report, and never has more err
   ]);
 });
 
+it('never reports more client errors than calls without an error', async () => {
+  const { reporter, reports, reportsAfter } = open();
+  const meter = reporter.meterOf({ service: 'pay' });
+  for (const broken of [0, 1, 3]) {
+    for (let i = 0; i < 2; i++) {
+      meter.add(1, false, 'v1', 'a');
+      meter.rejected('v1', 'a');
+    }
+    for (let i = 0; i < broken; i++) meter.revoke(1, 'v1', 'a');
+    await reportsAfter(callReportMsMin);
+  }
+  expect(reports.flatMap(({ digests }) => digests)).toMatchObject([
+    { calls: 2, errors: 0, clientErrors: 2 },
+    { calls: 2, errors: 1, clientErrors: 1 },
+    { calls: 3, errors: 3, clientErrors: 0 },
+  ]);
+});
+
 it('repeats a report as totals if an older member rejects its versions', async () => {
   const { reporter, reports, reportsAfter } = open(ClientError.invalidField('digests[1].service', 'appears twice'));
   const meter = reporter.meterOf({ service: 'pay' });
@@ -92,7 +110,7 @@ it('repeats a report as totals if an older member rejects its versions', async (
   meter.add(2, true, 'v2');
   expect(await reportsAfter(firstCallReportMs)).toBe(2);
   expect(reports[1]?.digests).toEqual([
-    { namespace: 'default', service: 'pay', calls: 2, errors: 1, totalUs: 3_000, slowestUs: 2_000 },
+    { namespace: 'default', service: 'pay', calls: 2, errors: 1, clientErrors: 0, totalUs: 3_000, slowestUs: 2_000 },
   ]);
 });
 

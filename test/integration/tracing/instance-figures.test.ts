@@ -5,13 +5,16 @@ import * as grpc from '@grpc/grpc-js';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { register } from '../../../src/client/grpc.ts';
+import { CallMeter } from '../../../src/client/tracing/call-meter.ts';
 import { Greeter, GreeterClient } from '../client/greeters.ts';
 import { startGateway } from '../gateway/whole-gateway.ts';
 
-it('fetch, gRPC channels and the gateway report their instances with latency', async () => {
+it('fetch, gRPC channels and the gateway report their instances with latency and client errors', async () => {
+  const rejected = vi.spyOn(CallMeter.prototype, 'rejected');
+  onTestFinished(() => rejected.mockRestore());
   const { registry, stop, url } = await startGateway({ anonymous: true, services: { proxied: {} } });
   const client = new RollcallClient({ servers: registry });
-  const web = createServer((_request, response) => response.end());
+  const web = createServer(({ url: path }, response) => response.writeHead(Number(path?.slice(1)) || 200).end());
   await once(web.listen(0, '127.0.0.1'), 'listening');
   const greeter = await Greeter.start('greeter', {});
   register(grpc, client);
@@ -39,4 +42,15 @@ it('fetch, gRPC channels and the gateway report their instances with latency', a
     },
     { timeout: 25_000, interval: 200 },
   );
+  for (const status of [404, 500]) {
+    await (await client.fetch('fetched', `/${status}`)).text();
+    await (await fetch(`${url}/proxied/${status}`)).text();
+  }
+  for (const fail of [grpc.status.NOT_FOUND, grpc.status.CANCELLED, grpc.status.INTERNAL]) {
+    greeter.manners = { fail };
+    await expect(channel.hello()).rejects.toMatchObject({ code: fail });
+  }
+  await expect
+    .poll(() => rejected.mock.calls.map(([, id]) => id).sort())
+    .toEqual(['fetched-1', 'greeter-1', 'proxied-1']);
 });

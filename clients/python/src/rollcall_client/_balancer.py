@@ -4,7 +4,7 @@ import math
 import random
 from bisect import bisect
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import accumulate
 from typing import Generic, TypeVar
@@ -12,6 +12,7 @@ from typing import Generic, TypeVar
 from . import _limits as limits
 from . import _wire as wire
 from ._config import Address
+from ._cost import Cost
 
 T = TypeVar("T")
 _GOLDEN_RATIO = (math.sqrt(5) - 1) / 2
@@ -57,6 +58,7 @@ class Server:
     errors_since: float = 0
     failures: int = 0
     avoided_until: float = -math.inf
+    cost: Cost = field(default_factory=Cost)
 
 
 class _Wheel(Generic[T]):
@@ -72,10 +74,37 @@ class _Wheel(Generic[T]):
         return self._items[bisect(self._sums, self._position * self._sums[-1], hi=len(self._items) - 1)]
 
 
+class _Peers:
+    """Targets that may take each other's calls without changing the shares of routes and zones."""
+
+    def __init__(self, weights: dict[Server, float]) -> None:
+        mean = sum(weights.values()) / len(weights)
+        self._servers = list(weights)
+        self._places = {server: place for place, server in enumerate(weights)}
+        self._shares = [weight / mean for weight in weights.values()]
+        self._sums = list(accumulate(self._shares))
+
+    def choose(self, first: Server, now: float, roll: float) -> Server:
+        """Draws another peer by share, and returns it if `first` is much slower."""
+        place = self._places[first]
+        share = self._shares[place]
+        at = roll * (self._sums[-1] - share)
+        if at >= self._sums[place] - share:
+            at += share  # Leaves out the range of the first.
+        other = bisect(self._sums, at, hi=len(self._sums) - 1)
+        second = self._servers[other]
+        return second if first.cost.yields_to(second.cost, now, share, self._shares[other]) else first
+
+
 class Balancer:
-    def __init__(self, *, selects_role: bool, seed: int | None = None) -> None:
+    def __init__(
+        self, *, selects_role: bool, zone: str = "", pass_over_slow: bool = True, seed: int | None = None
+    ) -> None:
         """`selects_role`: the query has tags or metadata, which may name a role that only one instance may have."""
         self._selects_role = selects_role
+        self._zone = zone
+        self._pass_over_slow = pass_over_slow
+        self._peers: dict[Server, _Peers] = {}
         self._random = random.Random(seed)
         self._cluster_id = ""
         self._fails_open = False
@@ -123,7 +152,11 @@ class Balancer:
     def pick(self, now: float) -> Server | None:
         if now >= self._valid_until:
             self._rebuild(now)
-        return self._wheel.next().next() if self._wheel else None
+        if not self._wheel:
+            return None
+        first = self._wheel.next().next()
+        peers = self._peers.get(first)
+        return peers.choose(first, now, self._random.random()) if peers else first
 
     def pick_other(self, tried: Sequence[Server], now: float) -> Server | None:
         """Picks the target of a retry."""
@@ -191,6 +224,7 @@ class Balancer:
             self._kept = []
         self._valid_until = self._kept_until if self._kept else math.inf
         self._avoided = set()
+        self._peers = {}
         groups: dict[tuple[object, bool], list[Server]] = {}
         for server in self._fresh + self._kept:
             groups.setdefault((server.group, server.kept), []).append(server)
@@ -212,7 +246,18 @@ class Balancer:
         usable = [server for server in group if server not in self._avoided]
         lowest = min(server.priority for server in usable)
         usable = [server for server in usable if server.priority == lowest]
-        return _Wheel(usable, [self._weight(server, now) for server in usable], self._random.random())
+        weights = {server: self._weight(server, now) for server in usable}
+        if self._pass_over_slow:
+            self._add_peers(weights)
+        return _Wheel(usable, list(weights.values()), self._random.random())
+
+    def _add_peers(self, weights: dict[Server, float]) -> None:
+        sides: dict[bool, dict[Server, float]] = {}
+        for server, weight in weights.items():
+            sides.setdefault(server.target.zone == self._zone != "", {})[server] = weight
+        for side in sides.values():
+            if len(side) > 1:
+                self._peers.update(dict.fromkeys(side, _Peers(side)))
 
     @staticmethod
     def _weight(server: Server, now: float) -> float:

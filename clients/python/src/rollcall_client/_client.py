@@ -20,6 +20,7 @@ from ._config import (
     HttpOptions,
     QueryOptions,
     addresses,
+    flag,
     seconds,
     text,
 )
@@ -68,6 +69,8 @@ class Client:
         zone: Its zone, whose instances it prefers. Default: ROLLCALL_ZONE.
         cache: A directory from which it starts while no member responds. Default: ROLLCALL_CACHE.
         timeout: Seconds to wait for the members, with all retries.
+        pass_over_slow: Give most calls of a much slower instance to the others. Default: ROLLCALL_PASS_OVER_SLOW,
+            or else true.
         tls: Use TLS even without `ca` or `certificate`, with the system's certificate authorities.
         ca: The certificate authority of the members, as a path or PEM text. Default: ROLLCALL_CA.
         certificate: Default: ROLLCALL_CERTIFICATE.
@@ -87,6 +90,7 @@ class Client:
         zone: str | None = None,
         cache: StrPath | None = None,
         timeout: float = 10,
+        pass_over_slow: bool | None = None,
         tls: bool = False,
         ca: StrPath | None = None,
         certificate: StrPath | None = None,
@@ -113,6 +117,7 @@ class Client:
             zone=text("zone", option(zone, "ZONE")),
             cache=option(cache, "CACHE"),
             timeout=seconds("timeout", timeout, 0.001, 600),
+            pass_over_slow=flag("pass_over_slow", pass_over_slow),
             tls=Tls(*pems) if tls or any(pems) else None,
             token=Token(token, token_file),
         )

@@ -8,7 +8,7 @@ from typing import NamedTuple, TypedDict, cast
 
 from . import _limits as limits
 from . import _wire as wire
-from ._credentials import Tls, Token
+from ._credentials import Tls, Token, option
 from ._errors import invalid
 
 LOCAL_SERVERS = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430"
@@ -132,6 +132,18 @@ def integer(field: str, value: object, least: int, most: int) -> int:
     return value
 
 
+def flag(field: str, value: object) -> bool:
+    """Without a value, the variable of the same name decides, and then true."""
+    if value is None:
+        given = option(None, field.upper())
+        if given not in ("", "true", "false"):
+            raise invalid(f"ROLLCALL_{field.upper()}", f"must be true or false, not {given!r:.100}")
+        return given != "false"
+    if not isinstance(value, bool):
+        raise invalid(field, f"must be True or False, not {value!r:.100}")
+    return value
+
+
 def reject_unknown(options: Mapping[str, object], known: Set[str]) -> None:
     if unknown := options.keys() - known:
         raise invalid(min(unknown), f"is not an option; use one of {', '.join(sorted(known))}")
@@ -147,6 +159,7 @@ class Config:
     zone: str
     cache: str
     timeout: float
+    pass_over_slow: bool
     tls: Tls | None
     token: Token
 

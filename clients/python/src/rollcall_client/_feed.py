@@ -6,7 +6,8 @@ from . import _limits as limits
 from . import _wire as wire
 from ._balancer import Balancer, Outcome, Server, Target
 from ._clock import monotonic
-from ._config import Query
+from ._config import Config, Query
+from ._cost import Waiting
 from ._errors import NoInstanceError
 from ._meter import Group, Meter
 from ._spans import start_span
@@ -14,13 +15,15 @@ from ._threads import mutex
 
 
 class Feed:
-    def __init__(self, service: str, query: Query) -> None:
+    def __init__(self, service: str, query: Query, config: Config) -> None:
         self.service = service
         self.query = query
         self.answer: wire.FollowResponse | None = None
         self.used = monotonic()
         self._mutex = mutex()
-        self._balancer = Balancer(selects_role=bool(query.tags or query.metadata))
+        self._balancer = Balancer(
+            selects_role=bool(query.tags or query.metadata), zone=config.zone, pass_over_slow=config.pass_over_slow
+        )
         self._budget = limits.RETRIES_AT_START * limits.CALLS_PER_RETRY
         self._meter = Meter()
 
@@ -61,14 +64,27 @@ class Feed:
                 self._budget -= limits.CALLS_PER_RETRY
             return server
 
-    def record(self, server: Server, outcome: Outcome, started: float, *, cancelled: bool = False) -> int:
-        """Returns the duration in microseconds."""
-        now = monotonic()
-        us = round((now - started) * 1e6)
-        failed = now - started >= limits.CANCELLED_MAX if cancelled else outcome is not Outcome.SUCCESS
+    def begin(self, server: Server) -> Waiting:
+        """Starts an attempt. End it with `record` or `forget`."""
         with self._mutex:
+            return server.cost.begin(monotonic())
+
+    def forget(self, server: Server, call: Waiting) -> None:
+        """Ends an attempt that says nothing about the instance."""
+        with self._mutex:
+            server.cost.forget(call)
+
+    def record(
+        self, server: Server, outcome: Outcome, call: Waiting, *, status: int = 0, cancelled: bool = False
+    ) -> int:
+        """Returns the duration in microseconds."""
+        with self._mutex:
+            now = monotonic()
+            us = round((now - call.started) * 1e6)
+            failed = now - call.started >= limits.CANCELLED_MAX if cancelled else outcome is not Outcome.SUCCESS
+            server.cost.end(call, now, failed=outcome is not Outcome.SUCCESS or status == 429)
             self._balancer.record(server, outcome, now)
-            self._meter.count(server.target.version, server.target.id, us, failed=failed)
+            self._meter.count(server.target.version, server.target.id, us, failed=failed, rejected=400 <= status < 500)
         return us
 
     def fail_late(self, target: Target, us: int) -> None:
@@ -89,8 +105,8 @@ class Pick:
 
     def __init__(self, feed: Feed) -> None:
         self._feed = feed
-        self._started = monotonic()
-        self._server = feed.pick(self._started)
+        self._server = feed.pick(monotonic())
+        self._call = feed.begin(self._server)
         self._done = False
         self._span = start_span(feed.query.namespace, feed.service, self.target)
 
@@ -115,6 +131,6 @@ class Pick:
     def _record(self, outcome: Outcome, *, cancelled: bool = False) -> None:
         if not self._done:
             self._done = True
-            self._feed.record(self._server, outcome, self._started, cancelled=cancelled)
+            self._feed.record(self._server, outcome, self._call, cancelled=cancelled)
             if self._span:
                 self._span.end(outcome)

@@ -26,8 +26,8 @@ _FollowStream = Stream[wire.FollowRequest, wire.FollowResponse]
 class _Follow(Feed):
     """Adds the protocol state, which only the background thread uses."""
 
-    def __init__(self, service: str, query: Query, path: Path | None) -> None:
-        super().__init__(service, query)
+    def __init__(self, service: str, query: Query, config: Config, path: Path | None) -> None:
+        super().__init__(service, query, config)
         self.path = path
         self.inherited: wire.FollowResponse | None = None
         self.id = 0
@@ -86,7 +86,7 @@ class Follower:
             self._runtime.spawn(self.reporter.run(self.feeds.values()))
         elif len(self.feeds) >= limits.FOLLOWS_MAX:
             self._cancel(self.feeds.pop(min(self.feeds, key=lambda key: self.feeds[key].used)))
-        follow = _Follow(service, query, self._path(service, query))
+        follow = _Follow(service, query, self._config, self._path(service, query))
         self.feeds[service, query] = follow
         self._reopen(follow)
         self._runtime.spawn(self._fall_back(follow))

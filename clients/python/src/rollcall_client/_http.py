@@ -9,6 +9,7 @@ from . import _limits as limits
 from ._balancer import Outcome, Server
 from ._clock import monotonic
 from ._config import HttpOptions, Query, text, texts
+from ._cost import Waiting
 from ._engine import Core, process_mutex
 from ._feed import Feed
 from ._spans import start_span
@@ -85,16 +86,18 @@ class Call:
         self._replayable = replayable
         self._tried: list[Server] = []
         self._body_ended = False
-        self._started = monotonic()
-        self._aim(feed.pick(self._started))
+        self._aim(feed.pick(monotonic()))
 
     def __enter__(self) -> None:
         self._outcome = Outcome.NO_RESPONSE
+        self._waiting: Waiting | None = self._feed.begin(self.server)
         self._span = start_span(self._feed.query.namespace, self._feed.service, self.server.target)
         if self._span:
             self._span.enter()
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:
+        if self._waiting:
+            self._feed.forget(self.server, self._waiting)
         if self._span:
             self._span.leave()
             self._span.end(self._outcome)
@@ -142,7 +145,7 @@ class Call:
         if status in _UNAVAILABLE:
             self._record(Outcome.UNAVAILABLE)
             return self._is_repeatable() and self._retry()
-        self._record(Outcome.SUCCESS if status < 500 else Outcome.ERROR)
+        self._record(Outcome.SUCCESS if status < 500 else Outcome.ERROR, status=status)
         return False
 
     def failed(self, error: BaseException, *, sent: bool, timed_out: bool) -> bool:
@@ -170,9 +173,11 @@ class Call:
         """Reads that fail from now on are not the instance's fault."""
         self._body_ended = True
 
-    def _record(self, outcome: Outcome, *, cancelled: bool = False) -> None:
+    def _record(self, outcome: Outcome, *, status: int = 0, cancelled: bool = False) -> None:
         self._outcome = outcome
-        self._latency_us = self._feed.record(self.server, outcome, self._started, cancelled=cancelled)
+        if waiting := self._waiting:
+            self._waiting = None
+            self._latency_us = self._feed.record(self.server, outcome, waiting, status=status, cancelled=cancelled)
 
     def _is_repeatable(self) -> bool:
         return self._replayable and (self._method in _IDEMPOTENT or "idempotency-key" in self._headers)
@@ -180,7 +185,6 @@ class Call:
     def _retry(self) -> bool:
         self._tried.append(self.server)
         if server := self._feed.retry(self._tried):
-            self._started = monotonic()
             self._aim(server)
         return server is not None
 

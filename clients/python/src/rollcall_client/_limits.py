@@ -50,6 +50,15 @@ AVOID_MAX = 30.0
 SLOW_START = 10.0
 SLOW_START_SHARE = 0.1
 
+# Slow instances
+SLOW_FACTOR = 3
+SLOW_MARGIN = 0.02
+LATENCY_DECAY = 10.0
+LATENCY_KEPT_MAX = 0.75  # So that one pause is soon forgotten.
+LATENCY_AGE_MAX = 30.0
+PASSES_MAX = 9  # The next call shows whether the target has recovered.
+WAITING_MAX = 100  # A program may never report the outcome of a pick.
+
 # Call reports
 FIRST_REPORT = 1.0
 REPORT_INTERVAL_MIN = 5.0

@@ -22,6 +22,7 @@ def bucket_of(us: int) -> int:
 class Counts:
     calls: int = 0
     errors: int = 0
+    client_errors: int = 0
     total_us: int = 0
     slowest_us: int = 0
     buckets: defaultdict[int, int] = field(default_factory=lambda: defaultdict(int))  # Only successful calls.
@@ -33,6 +34,7 @@ class Counts:
     def add(self, other: "Counts") -> None:
         self.calls += other.calls
         self.errors += other.errors
+        self.client_errors += other.client_errors
         self.total_us += other.total_us
         self.slowest_us = max(self.slowest_us, other.slowest_us)
         for bucket, count in other.buckets.items():
@@ -44,6 +46,7 @@ class Counts:
         Members reject an error without a call, so each replaces a success, or else adds a call.
         """
         self.calls = max(self.calls, self.errors)
+        self.client_errors = min(self.client_errors, self.calls - self.errors)
         for _ in range(sum(self.buckets.values()) + self.errors - self.calls):
             self.buckets[max(self.buckets, key=self.buckets.__getitem__)] -= 1
 
@@ -75,8 +78,8 @@ class Meter:
         self._versions: dict[str, Group] = {}
         self._instances = 0
 
-    def count(self, version: str, id: str, us: int, *, failed: bool) -> None:
-        """`version` and `id` are empty if the call found no instance."""
+    def count(self, version: str, id: str, us: int, *, failed: bool, rejected: bool = False) -> None:
+        """`version` and `id` are empty if the call found no instance. `rejected`: a status from 400 to 499."""
         counts = self._counts(self._group(version), id)
         counts.calls += 1
         counts.total_us += us
@@ -85,6 +88,7 @@ class Meter:
         if failed:
             counts.errors += 1
         else:
+            counts.client_errors += rejected
             counts.buckets[bucket_of(us)] += 1
 
     def fail_late(self, version: str, id: str, us: int) -> None:
@@ -136,6 +140,7 @@ def report_of(taken: Iterable[tuple[str, str, dict[str, Group]]]) -> wire.Report
             version=version,
             calls=total.calls,
             errors=total.errors,
+            client_errors=total.client_errors,
             total_us=total.total_us,
             slowest_us=total.slowest_us,
             latency=total.latency(),

@@ -367,7 +367,8 @@ class FollowResponse(_message.Message):
     fail_open: FailOpenMode
     stale_clusters: _containers.RepeatedScalarFieldContainer[str]
     excluded: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, follow_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., sequence: _Optional[int] = ..., targets: _Optional[_Iterable[_Union[Target, _Mapping]]] = ..., degraded: _Optional[bool] = ..., why_empty: _Optional[str] = ..., error_status: _Optional[bytes] = ..., fail_open: _Optional[_Union[FailOpenMode, str]] = ..., stale_clusters: _Optional[_Iterable[str]] = ..., excluded: _Optional[_Iterable[str]] = ...) -> None: ...
+    warm_up_ms: int
+    def __init__(self, follow_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., sequence: _Optional[int] = ..., targets: _Optional[_Iterable[_Union[Target, _Mapping]]] = ..., degraded: _Optional[bool] = ..., why_empty: _Optional[str] = ..., error_status: _Optional[bytes] = ..., fail_open: _Optional[_Union[FailOpenMode, str]] = ..., stale_clusters: _Optional[_Iterable[str]] = ..., excluded: _Optional[_Iterable[str]] = ..., warm_up_ms: _Optional[int] = ...) -> None: ...
 
 class ReportCallsRequest(_message.Message):
     namespace: str
@@ -604,7 +605,8 @@ class CallDigest(_message.Message):
     slowest_us: int
     version: str
     latency: LatencyBuckets
-    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., total_us: _Optional[int] = ..., slowest_us: _Optional[int] = ..., version: _Optional[str] = ..., latency: _Optional[_Union[LatencyBuckets, _Mapping]] = ...) -> None: ...
+    client_errors: int
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., total_us: _Optional[int] = ..., slowest_us: _Optional[int] = ..., version: _Optional[str] = ..., latency: _Optional[_Union[LatencyBuckets, _Mapping]] = ..., client_errors: _Optional[int] = ...) -> None: ...
 
 class InstanceDigest(_message.Message):
     digest: int
