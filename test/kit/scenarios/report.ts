@@ -1,4 +1,5 @@
 import type { Result } from './run-scenario.ts';
+import type { Verdict } from './world.ts';
 
 function cell({ error, verdicts }: Result, caller: string): string {
   const verdict = verdicts[caller];
@@ -15,18 +16,30 @@ export function resultTable(results: readonly Result[], callers: readonly string
   return aligned(['scenario', ...callers], rows);
 }
 
-/** The results of the steps `measure`, if any ran. */
-export function lossTable(results: readonly Result[]): string | undefined {
+/** The results of the steps `measure` and `busiest`, if any ran. */
+export function figureTables(results: readonly Result[]): string[] {
+  const losses = figureTable('% of calls lost', results, ({ limits, lostPercent }) =>
+    Object.entries(lostPercent).map(([name, percent]) => [name, `${percent}${name in limits ? ' (limit)' : ''}`]),
+  );
+  const shares = figureTable('% of calls at the busiest', results, ({ busiestPercent }) =>
+    Object.entries(busiestPercent).map(([name, percent]) => [name, percent.toFixed(1)]),
+  );
+  return [losses, shares].filter((table) => table !== undefined);
+}
+
+function figureTable(
+  title: string,
+  results: readonly Result[],
+  cellsOf: (verdict: Verdict) => [row: string, text: string][],
+): string | undefined {
   const rows = new Map<string, Record<string, string>>();
-  for (const [caller, { limits, lostPercent }] of results.flatMap(({ verdicts }) => Object.entries(verdicts))) {
-    for (const [feature, percent] of Object.entries(lostPercent)) {
-      rows.set(feature, { ...rows.get(feature), [caller]: `${percent}${feature in limits ? ' (limit)' : ''}` });
-    }
+  for (const [caller, verdict] of results.flatMap(({ verdicts }) => Object.entries(verdicts))) {
+    for (const [row, text] of cellsOf(verdict)) rows.set(row, { ...rows.get(row), [caller]: text });
   }
   if (rows.size === 0) return undefined;
   const callers = [...new Set([...rows.values()].flatMap((row) => Object.keys(row)))];
   const body = [...rows].map(([feature, row]) => [feature, ...callers.map((name) => row[name] ?? '-')]);
-  return aligned(['% of calls lost', ...callers], body);
+  return aligned([title, ...callers], body);
 }
 
 function aligned(head: readonly string[], body: readonly (readonly string[])[]): string {

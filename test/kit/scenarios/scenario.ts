@@ -27,6 +27,7 @@ const schema = z.strictObject({
       namespace: z.string().default('default'),
       zone: z.string().optional(),
       tag: z.string().optional(),
+      passOverSlow: z.boolean().optional(),
       nearestMember: z.enum(['a', 'b', 'c', 'd', 'e']).optional(),
     })
     .prefault({}),

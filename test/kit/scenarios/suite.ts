@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { allCallers, selectorsOf } from './callers/all-callers.ts';
 import { type CallerKind, isSelected } from './callers/caller.ts';
 import { libraryCallers } from './callers/library.ts';
-import { findings, lossTable, resultTable } from './report.ts';
+import { figureTables, findings, resultTable } from './report.ts';
 import { isIsolated, isolationHint, serveHostNames } from './rig/network.ts';
 import { type Result, runScenario } from './run-scenario.ts';
 import { parseScenario, readScenarios, type Scenario } from './scenario.ts';
@@ -89,8 +89,7 @@ export async function runSuite(options: SuiteOptions): Promise<boolean> {
     results,
     kinds.map(({ name }) => name).filter((name) => results.some(({ verdicts }) => name in verdicts)),
   );
-  const losses = lossTable(results);
-  if (losses !== undefined) print(`\n${losses}`);
+  for (const figures of figureTables(results)) print(`\n${figures}`);
   print(`\n${table}\n\n${passed} of ${results.length} scenarios passed`);
   if (options.json !== undefined) writeFileSync(options.json, `${JSON.stringify(results, undefined, 2)}\n`);
   return passed === results.length;

@@ -16,6 +16,8 @@ export interface Expectation {
   readonly attempts?: number | undefined;
   /** The most calls that one backend can serve. */
   readonly capacity?: number | undefined;
+  /** The highest percentage that each of these backends may serve. */
+  readonly atMost?: { readonly backends: readonly string[]; readonly percent: number } | undefined;
 }
 
 /** The probability, on each side, that a correct random caller misses its range. */
@@ -82,14 +84,24 @@ export class Tally {
 
   /** Throws unless the calls meet the expectation. */
   check(expectation: Expectation): void {
-    const problem = this.violation(expectation) ?? this.#wrongShare(expectation.to);
+    const problem = this.violation(expectation) ?? this.#wrongShare(expectation.to) ?? this.#excess(expectation);
     if (problem !== undefined) throw new Error(`${problem}; ${this.toString()}`);
+  }
+
+  /** The percentage of the successful calls that the busiest of these backends served. */
+  busiest(backends: readonly string[]): number {
+    return (100 * Math.max(...backends.map((name) => this.#servedBy([name])))) / (this.calls - this.failed);
   }
 
   toString(): string {
     const parts = [...this.#served].map(([name, count]) => `${count} to ${name}`);
     if (this.failed > 0) parts.push(`${this.failed} failed (${this.#firstError?.replace(/\s+/g, ' ').slice(0, 200)})`);
     return `${this.calls} calls: ${parts.join(', ')}`;
+  }
+
+  #excess({ atMost }: Expectation): string | undefined {
+    if (atMost === undefined || this.busiest(atMost.backends) <= atMost.percent) return undefined;
+    return `none of ${atMost.backends.join('+')} may get more than ${atMost.percent} %`;
   }
 
   #wrongShare(shares: readonly Share[]): string | undefined {

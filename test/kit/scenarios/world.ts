@@ -17,6 +17,8 @@ export interface Verdict {
   readonly counts: Record<string, { readonly calls: number; readonly failed: number }>;
   /** The percentage of lost calls in each step `measure`, by its feature. */
   readonly lostPercent: Record<string, number>;
+  /** The result of each step `busiest`, by its name. */
+  readonly busiestPercent: Record<string, number>;
 }
 
 export interface Participant {
@@ -61,7 +63,7 @@ export class World {
     this.participants = kinds.map((kind) => ({
       kind,
       workspace: new Workspace(join(setup.directory, kind.name)),
-      verdict: { limits: {}, counts: {}, lostPercent: {} },
+      verdict: { limits: {}, counts: {}, lostPercent: {}, busiestPercent: {} },
     }));
   }
 

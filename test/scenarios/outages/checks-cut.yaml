@@ -1,5 +1,7 @@
 description: Health checks time out at instances that callers can reach.
 callers: [library, gateway, dnsmasq, envoy-http, consul]
+# Pauses of a loaded machine must not move calls beyond the capacity of an instance.
+target: { passOverSlow: false }
 limits:
   checks reach 1 of 10: all
 steps:

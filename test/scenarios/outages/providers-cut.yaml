@@ -1,6 +1,8 @@
 description: Healthy providers lose their link to the members, and their leases expire. Calls go on.
 callers: [library, gateway, dnsmasq, envoy-http, consul]
 members: 3
+# Pauses of a loaded machine must not move calls beyond the capacity of an instance.
+target: { passOverSlow: false }
 steps:
   - rollcall: fail-open web full
   - backends:

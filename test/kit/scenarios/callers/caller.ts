@@ -15,6 +15,8 @@ export interface Target {
   readonly tag?: string | undefined;
   /** The member whose responses reach dnsmasq first. */
   readonly nearestMember?: string | undefined;
+  /** For the libraries. Undefined: their default. */
+  readonly passOverSlow?: boolean | undefined;
 }
 
 export interface CallerContext {
@@ -35,6 +37,8 @@ export interface CallRequest {
 export interface CallPlan extends Omit<CallRequest, 'headers'> {
   readonly parallel: number;
   readonly pauseMs: number;
+  /** Starts calls at this interval, without waiting for earlier ones. */
+  readonly everyMs?: number | undefined;
 }
 
 export interface Caller {
@@ -56,14 +60,27 @@ export interface CallerKind {
 /** Builds a caller from a function that makes one call, and rejects if it fails. */
 export function callerOf({ arrivals }: CallerContext, call: (request: CallRequest) => Promise<void>): Caller {
   return {
-    async *calls({ method, parallel, pauseMs, timeoutMs }) {
+    async *calls({ everyMs, method, parallel, pauseMs, timeoutMs }) {
       const one = (): Promise<Outcome> => arrivals.track((headers) => call({ method, headers, timeoutMs }));
+      if (everyMs !== undefined) yield* paced(one, everyMs);
       for (;;) {
         yield* await Promise.all(Array.from({ length: parallel }, one));
         if (pauseMs > 0) await sleep(pauseMs);
       }
     },
   };
+}
+
+/** Yields in the order of the starts, so that the end of a sample does not favour fast calls. */
+async function* paced(one: () => Promise<Outcome>, everyMs: number): AsyncGenerator<Outcome> {
+  const open: Promise<Outcome>[] = [];
+  const timer = setInterval(() => open.push(one()), everyMs);
+  try {
+    for (;;) yield await (open.shift() ?? sleep(everyMs).then(() => open.shift() ?? one()));
+  } finally {
+    clearInterval(timer);
+    await Promise.all(open);
+  }
 }
 
 export function isSelected({ groups, name }: CallerKind, selectors: readonly string[]): boolean {

@@ -27,6 +27,7 @@ export function libraryCallers({
         ROLLCALL_SERVER: members.addresses('callers').join(),
         ROLLCALL_NAMESPACE: target.namespace,
         ROLLCALL_ZONE: target.zone,
+        ROLLCALL_PASS_OVER_SLOW: target.passOverSlow?.toString(),
         ROLLCALL_SERVICE: name,
         ROLLCALL_ID: `${name}-1`,
         ROLLCALL_CACHE: join(workspace.directory, 'cache'),

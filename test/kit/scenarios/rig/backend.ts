@@ -6,6 +6,12 @@ import { createServer, type Socket } from 'node:net';
 /** An HTTP status, no response, or a broken connection after the request has arrived. */
 export type Behavior = 200 | 500 | 503 | 'hang' | 'reset';
 
+/** Log-normal, with the median `ms`. With a `tail` of 1, one call in a hundred takes ten times as long. */
+export interface Latency {
+  readonly ms: number;
+  readonly tail: number;
+}
+
 export interface Arrival {
   readonly backend: string;
   readonly isServed: boolean;
@@ -20,6 +26,7 @@ const serving = Buffer.of(0, 0, 0, 0, 2, 0x08, 0x01);
 export class Backend {
   calls: Behavior = 200;
   checks: Behavior = 200;
+  latency: Latency | undefined;
   readonly name: string;
   readonly address: string;
   readonly port: number;
@@ -30,8 +37,10 @@ export class Backend {
   // Closing idle connections would race with callers that reuse them.
   readonly #http = createHttpServer({ keepAliveTimeout: 0 }, (request, response) => {
     const behavior = request.url === checkPath ? this.checks : this.#arrive(request.headers);
-    if (behavior === 'reset') request.socket.destroy();
-    else if (behavior !== 'hang') response.writeHead(behavior).end(this.name);
+    this.#delay(() => {
+      if (behavior === 'reset') request.socket.destroy();
+      else if (behavior !== 'hang') response.writeHead(behavior).end(this.name);
+    });
   });
 
   constructor(
@@ -71,10 +80,20 @@ export class Backend {
     return this.calls;
   }
 
+  #delay(respond: () => void): void {
+    if (this.latency === undefined) return respond();
+    const normal = Math.sqrt(-2 * Math.log(1 - Math.random())) * Math.cos(2 * Math.PI * Math.random());
+    setTimeout(respond, this.latency.ms * Math.exp(this.latency.tail * normal)).unref();
+  }
+
   #serveGrpc(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     stream.on('error', () => undefined).resume();
     const behavior = this.#arrive(headers);
-    if (behavior === 'hang' || stream.closed) return;
+    this.#delay(() => this.#respondGrpc(stream, behavior));
+  }
+
+  #respondGrpc(stream: ServerHttp2Stream, behavior: Behavior): void {
+    if (behavior === 'hang' || stream.closed || stream.destroyed) return;
     const head = { 'content-type': 'application/grpc' };
     if (behavior === 'reset') stream.session?.destroy();
     else if (behavior !== 200) stream.respond({ 'grpc-status': grpcStatuses[behavior], ...head }, { endStream: true });

@@ -27,6 +27,13 @@ export const backendSteps = {
     }
   }),
 
+  latency: step(
+    z.strictObject({ backends: backendNames, ms: z.int().positive(), tail: z.number().min(0).max(2).default(0) }),
+    ({ providers }, { backends, ms, tail }) => {
+      for (const name of backends) providers.get(name).backend.latency = { ms, tail };
+    },
+  ),
+
   crash: forEach((provider, providers) => providers.crash(provider)),
   powerOff: forEach((provider, providers) => providers.powerOff(provider)),
   stopRenewing: forEach(({ backend, session }) => must(session, `the session of ${backend.name}`).abandon()),

@@ -26,9 +26,12 @@ const plan = {
   timeoutMs: z.int().positive().default(20_000),
   parallel: z.int().positive().max(200).default(1),
   pauseMs: z.int().nonnegative().default(0),
+  everyMs: z.int().positive().optional(),
 };
 
 const sample = { ...scope, ...expectation, ...plan, count: z.int().positive().max(10_000).default(40) };
+
+const atMost = z.strictObject({ backends: backendNames, percent: z.number().positive().max(100) });
 
 const measurement = z.strictObject({
   ...sample,
@@ -100,9 +103,23 @@ export const callSteps = {
     return judgeCalls(world, args, (participant) => callUntil(participant, args, isDone));
   }),
 
-  await: step(z.strictObject({ ...sample, waitTimeoutMs: waitTimeout }), awaitCalls),
+  // A limit without a tolerance needs the repetitions of `await`.
+  await: step(z.strictObject({ ...sample, atMost: atMost.optional(), waitTimeoutMs: waitTimeout }), awaitCalls),
 
   measure: step(measurement, measureLoss),
+
+  busiest: step(
+    z.strictObject({ ...plan, callers: scope.callers, count: sample.count, name: z.string(), of: backendNames }),
+    (world, args) => {
+      for (const name of args.of) world.providers.get(name);
+      return world.judge(args, async (participant) => {
+        const tally = await callUntil(participant, args, ({ calls }) => calls >= args.count);
+        if (tally.failed > 0) throw new Error(`no call may fail; ${tally.toString()}`);
+        world.setup.log(`  ${participant.kind.name}, measured: ${tally.toString()}`);
+        participant.verdict.busiestPercent[args.name] = tally.busiest(args.of);
+      });
+    },
+  ),
 
   startCalls: step(
     z.strictObject({ callers: scope.callers, ...plan, pauseMs: z.int().positive().default(100) }),
