@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nodeService } from '../../domain/instances/placed-id.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { callableSet, type FailOpen } from '../../domain/routing/callable-set.ts';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import { priorities, routingAnswer } from '../../domain/routing/routing.ts';
@@ -21,9 +22,11 @@ const patternsMax = 1_000;
 
 /** Fits into the status. It may lack exported services, but must have no others: their changes are never confirmed. */
 function selectionOf({ except, export: exported }: Remote['config']): Omit<Confirmed, 'revision'> {
+  // A longer pattern can match only a name of the other registry.
+  const fits = (pattern: string): boolean => Buffer.byteLength(pattern) <= apiLimits.serviceBytesMax + 1;
   return except.length > patternsMax
     ? { services: [], except: [] }
-    : { services: exported.slice(0, patternsMax), except: [...except, nodeService] };
+    : { services: exported.slice(0, patternsMax).filter(fits), except: [...except.filter(fits), nodeService] };
 }
 
 /** Rollcall: the instances of one namespace. */

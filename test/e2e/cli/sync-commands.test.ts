@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { parse } from 'yaml';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
+import { confirmedIn } from '../../../src/domain/sync-status.ts';
 import { Link, linkTimes } from '../../../src/sync/link.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
@@ -225,6 +226,35 @@ describe('rollcall sync', () => {
     expect(await rollcall('drain', 'wide-1', '--all', '--wait', '30s')).toMatchObject({ exitCode: 0 });
     expect(await entriesAt(url, 'wide-1')).toEqual([]);
   });
+
+  it.each([
+    [1_001, 1_000, 128, 1_000],
+    [1_000, 1_000, 512, 1_000],
+    [1, 1_001, 128, 0],
+  ])(
+    'with %i exports and %i exceptions of %i bytes, a sync confirms %i patterns',
+    async (exports, exceptions, bytes, confirmed) => {
+      const name = `many-${exports}`;
+      const names = (prefix: string, length: number) =>
+        Array.from({ length }, (_, i) => `${prefix}${i}-`.padEnd(128, 'x'));
+      const exported = names('in', exports);
+      const file = scratch.file(`${name}.yaml`);
+      const other = {
+        kind: 'consul',
+        url,
+        export: exported,
+        except: names('out', exceptions).map((each) => each.padEnd(bytes, 'x')),
+      };
+      writeFileSync(file, JSON.stringify({ registries: { [name]: other } }));
+      const sync = await startSync(file);
+      const read = async () =>
+        confirmedIn((await client.config.get(name, { namespace: 'rollcall-sync' })).entry?.text ?? '');
+      await expect.poll(async () => (await read()).revision, patiently).toBeGreaterThan(0);
+      expect((await read()).services).toEqual(exported.slice(0, confirmed));
+      await stop(sync);
+      await client.config.delete(name, { namespace: 'rollcall-sync' });
+    },
+  );
 
   it('preserves a real registration with the id of a copy, and updates copies in place', async () => {
     await addThere('db', 'a', 1);

@@ -60,6 +60,27 @@ describe('rollcall run --on-config-change restart', () => {
     expect(await h.instance()).toBeUndefined();
   });
 
+  it.each([
+    ['confirms', 2 ** 50, false],
+    ['stays silent', 1, true],
+  ])('waits for a crashed sync that %s', async (_, revision, isLate) => {
+    const options = { namespace: 'rollcall-sync' };
+    const publish = (confirmed: number): Promise<unknown> => {
+      const status = { kind: 'consul', namespace: 'default', directions: [{ direction: 'export' }] };
+      const text = JSON.stringify({ ...status, confirmed: { revision: confirmed, services: ['web'] } });
+      return h.client.config.put('dead', text, options);
+    };
+    await h.client.lock('dead', { ...options, ttlMs: 300_000 });
+    await publish(1);
+    const run = await h.registered([...restart, '--drain-timeout', '20s']);
+    await greet('two');
+    await h.net.elapse(10_000);
+    expect([h.children.length, (await h.instance())?.status]).toEqual([1, 'draining']);
+    await publish(revision);
+    await expectStarts('one two');
+    expect(run.stderr.includes('a sync has not acknowledged within 20s')).toBe(isLate);
+  });
+
   it('gives corrected settings to a command that hangs', async () => {
     h.onStart = (child) => (child.healthy = child.greeting !== 'bad');
     await h.registered(restart);
