@@ -57,7 +57,8 @@ function textColumn(title: string, field: 'address' | 'version' | 'zone'): Colum
 export function InstanceTable({ children, figures = [], instances, problems, scope }: InstanceTableProps) {
   const { open } = useReport();
   const byInstance = new Map(figures.map((each) => [`${each.id} ${each.version}`, each]));
-  const measured = recentColumns(({ id, version }: Instance) => byInstance.get(`${id} ${version}`));
+  const figuresOf = ({ id, version }: Instance): RecentFigures | undefined => byInstance.get(`${id} ${version}`);
+  const measured = recentColumns(figuresOf);
   const text = useSearch();
   const named = new Set(problems?.flatMap((each) => namedBy(each, 'instance')));
   const rows = instances
@@ -75,7 +76,7 @@ export function InstanceTable({ children, figures = [], instances, problems, sco
       sortBy: ({ state }) => state,
       cell: (each) => {
         const { isCallable, json, state } = each;
-        const own = isLocal && isCallable ? problemsOfInstance(problems ?? open, each) : [];
+        const own = isLocal && isCallable ? problemsOfInstance(problems ?? open, each, figuresOf(each)) : [];
         return (
           <span class="badges">
             {own.length > 0 ? (

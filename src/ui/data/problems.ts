@@ -1,5 +1,6 @@
 // The members' list of problems, for display. The page adds only that the list is missing or outdated.
 import { formatAge } from '../../base/text/duration.ts';
+import type { RecentFigures } from '../../client/traffic/map-types.ts';
 import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import type { Tone } from './calls.ts';
 import { linkOf, linkTo, linkToCluster, linkToKey, linkWith } from './links.ts';
@@ -135,13 +136,21 @@ export function concernsMembers(problem: Problem): boolean {
   return causeLink(problem) === '#/members';
 }
 
-/** Its own, and those of the calls to its version or service. */
-export function problemsOfInstance(problems: readonly Problem[], instance: Names & Texts<'id' | 'version'>): Problem[] {
+/**
+ * Its own, and those of the calls to its version. Those of the whole service need evidence in its own figures, since
+ * the calls may not have found any instance.
+ */
+export function problemsOfInstance(
+  problems: readonly Problem[],
+  instance: Names & Texts<'id' | 'version'>,
+  figures: Pick<RecentFigures, 'calls' | 'errors'> | undefined,
+): Problem[] {
+  const concerns = (kind: string, { instance: id, version }: Problem['subject']): boolean => {
+    if (!kind.startsWith('calls-')) return id === instance.id;
+    if (version !== '' || kind === 'calls-rejected') return version === instance.version;
+    return (figures?.[kind === 'calls-fail' ? 'errors' : 'calls'] ?? 0) > 0;
+  };
   return problems.filter(({ kind, parts, subject }) =>
-    [subject, ...parts].some(
-      (each) =>
-        targetOf(each) === targetOf(instance) &&
-        (kind.startsWith('calls-') ? ['', instance.version].includes(each.version) : each.instance === instance.id),
-    ),
+    [subject, ...parts].some((each) => targetOf(each) === targetOf(instance) && concerns(kind, each)),
   );
 }

@@ -68,7 +68,17 @@ it('marks an instance with its own problems, and those of the calls to its versi
     problemOf('calls-fail', { ...web, version: 'v1' }),
     problemOf('instances-slow', { ...web, namespace: 'other', instance: 'a' }),
   ];
-  expect(problemsOfInstance([...own, ...others], { ...web, id: 'a', version: 'v2' })).toEqual(own);
+  expect(problemsOfInstance([...own, ...others], { ...web, id: 'a', version: 'v2' }, undefined)).toEqual(own);
+});
+
+it.each([
+  [undefined, []],
+  [{ calls: 9, errors: 0 }, ['calls-slow']],
+  [{ calls: 9, errors: 1 }, ['calls-fail', 'calls-slow']],
+])('marks an instance with the figures %j with %j of its service', (figures, kinds) => {
+  const problems = ['calls-fail', 'calls-slow'].map((kind) => problemOf(kind, web));
+  const own = problemsOfInstance(problems, { ...web, id: 'a', version: 'v2' }, figures);
+  expect(own.map(({ kind }) => kind)).toEqual(kinds);
 });
 
 it.each([
