@@ -3,6 +3,7 @@ import {
   agentHeaders,
   agentPaths,
   leaseNotHeld,
+  nodeLimits,
   type SyncRequest,
   type SyncResponse,
 } from '../../frontends/consul/agent-protocol.ts';
@@ -55,6 +56,8 @@ export class NodeSync {
   readonly registrar: Registrar;
   readonly #options: NodeSyncOptions;
   readonly #replay: Replay;
+  /** The services that were removed for their checks since the last report. */
+  readonly #overdue = new Set<string>();
   #queue: Promise<unknown> = Promise.resolve();
   #queuedSync: Promise<void> | undefined;
   #timer: Timer | undefined;
@@ -204,6 +207,7 @@ export class NodeSync {
       if (!state.services.has(keyOf(service)) || state.running(check)?.isOverdue !== true) continue;
       this.#options.log.warn(`deregistered service ${JSON.stringify(service.id)}: its check was critical for too long`);
       state.removeService(service);
+      if (this.#overdue.size < nodeLimits.servicesMax) this.#overdue.add(keyOf(service));
     }
     const [remote, clusterId] = await this.#report();
     for (const [key, { id }] of state.maintenance)
@@ -228,7 +232,9 @@ export class NodeSync {
 
   async #report(): Promise<Reported> {
     await this.#replay.run();
-    return this.#sendReport(this.state.report());
+    const reported = await this.#sendReport({ Overdue: [...this.#overdue], ...this.state.report() });
+    this.#overdue.clear();
+    return reported;
   }
 
   async #sendReport(report: Omit<SyncRequest, 'Meta'>): Promise<Reported> {

@@ -1,4 +1,4 @@
-// The reasons with which `rollcall run` and the leader remove a dead instance. Released versions use the same texts.
+// Why `rollcall run`, an agent or the leader removes a dead instance. Released versions use the same texts.
 
 export const failedCheckReason = 'its check has failed for too long';
 

@@ -71,6 +71,8 @@ export interface SyncRequest {
   /** The same services as scoped ids, which members use from feature level 10 on. */
   readonly ScopedServices: readonly string[];
   readonly Checks: readonly CheckReport[];
+  /** Scoped ids of the services that it has just removed for `DeregisterCriticalServiceAfter`. */
+  readonly Overdue?: readonly string[];
   /** End the lease instead of renewing it. */
   readonly IsLeaving?: boolean;
 }

@@ -17,6 +17,8 @@ export interface RetriedWritesOptions {
 }
 
 export interface RetriedWrite extends Pick<CallerCommand, 'body' | 'caller' | 'subject'> {
+  /** For the history. Default: none. */
+  readonly reason?: string;
   /**
    * The replicated state keeps the result of each request id for a minute. A write with a large result therefore gets
    * no id, and is retried only if it was certainly not applied.

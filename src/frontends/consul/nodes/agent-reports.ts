@@ -18,6 +18,8 @@ export interface NodeReport {
   /** Whether its ids are scoped by their service. */
   readonly isScoped: boolean;
   readonly services: ReadonlySet<string>;
+  /** Always scoped. */
+  readonly overdue: ReadonlySet<string>;
   /** Undefined keeps the stored result. */
   readonly checks: ReadonlyMap<string, CheckResult | undefined>;
 }
@@ -41,11 +43,18 @@ export function parseReport(fields: Fields, isAlive: boolean, mayScope: boolean)
     if (!each.has('Status')) return [id, isAlive ? undefined : notRun];
     return [id, { status: checkedStatus(each.text('Status')), output: each.text('Output') }];
   });
-  return { isScoped, services: new Set(services), checks: new Map(checks) };
+  return { isScoped, services: new Set(services), overdue: new Set(fields.texts('Overdue')), checks: new Map(checks) };
 }
 
 export function reportedId({ isScoped }: Pick<NodeReport, 'isScoped'>, service: string, id: string): string {
   return isScoped ? scopedId(service, id) : id;
+}
+
+/** Like `applyReport`, but only for a service that the agent has removed for its failing check. */
+export function applyOverdue(draft: RegistrationDraft, name: InstanceName, report: NodeReport, nowMs: number): void {
+  const id = draft.get(name)?.written.id;
+  if (id === undefined || report.services.has(reportedId(report, name.service, id))) return;
+  if (report.overdue.has(scopedId(name.service, id))) applyReport(draft, name, report, nowMs);
 }
 
 /** Removes what the agent has registered but no longer lists, and records the results of its checks. */

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Replica } from '../../../core/replica/types.ts';
 import { accessTableName, rolesIn } from '../../../core/state-machine/tables/access-table.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
+import { failedCheckReason } from '../../../domain/instances/exit-reason.ts';
 import { nodeService } from '../../../domain/instances/placed-id.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
@@ -20,7 +21,7 @@ import type { RegistrationWriter } from '../registrations/registration-writer.ts
 import type { RegistrationsOptions } from '../registrations/registrations.ts';
 import { checksIn } from '../registrations/stored-checks.ts';
 import type { ConsulRequest } from '../request.ts';
-import { applyReport, digestOf, type NodeReport, parseReport, reportedId } from './agent-reports.ts';
+import { applyOverdue, applyReport, digestOf, type NodeReport, parseReport, reportedId } from './agent-reports.ts';
 import { defaultNodeMeta } from './agent-shapes.ts';
 import { type AgentCaller, hasLiveAgent, isHeldBy, LeaseNotHeld, ownerOf } from './caller-nodes.ts';
 
@@ -118,6 +119,11 @@ export class AgentSync {
     const renew = (): Promise<void> => this.#renew(by, fields.pairs('Meta'));
     // A node whose lease had expired must not become callable with its old check results.
     if (isAlive) await renew();
+    if (report.overdue.size > 0) {
+      await this.#editNode(request, { reason: failedCheckReason, ...this.#asMember(by) }, by.node.name, (draft, name) =>
+        applyOverdue(draft, name, report, clock.wallMs()),
+      );
+    }
     await this.#editNode(request, this.#asMember(by), by.node.name, (draft, name) =>
       applyReport(draft, name, report, clock.wallMs()),
     );

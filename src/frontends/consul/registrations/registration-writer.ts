@@ -30,6 +30,8 @@ export interface WriteContext {
   readonly caller: Caller;
   readonly namespace: string;
   readonly signal: AbortSignal;
+  /** For the history. */
+  readonly reason?: string;
 }
 
 /**
@@ -95,7 +97,7 @@ export class RegistrationWriter {
       ({ hasLongerOutputs } = draft);
       const items = draft.items().filter(({ name }) => !committed.has(printedName(name)));
       for (const [body, changes] of commandsFor(items, state)) {
-        await this.#execute(body, changes, caller);
+        await this.#execute(body, changes, context);
         for (const { name } of changes) committed.add(printedName(name));
       }
       return draft;
@@ -114,9 +116,13 @@ export class RegistrationWriter {
     });
   }
 
-  async #execute(body: CommandBody, changes: readonly InstanceChange[], caller: Caller): Promise<void> {
+  async #execute(
+    body: CommandBody,
+    changes: readonly InstanceChange[],
+    { caller, reason = '' }: WriteContext,
+  ): Promise<void> {
     const { replica, writes } = this.#options;
-    const { revision } = await writes.execute({ body, caller, subject: subjectOf(changes) });
+    const { revision } = await writes.execute({ body, caller, reason, subject: subjectOf(changes) });
     // Reads below `agent/` take no barrier, and should show the caller's own write.
     await replica.waitForRevision(revision).catch((error: unknown) => {
       if (!(error instanceof RollcallError)) throw error;
