@@ -102,6 +102,8 @@ export interface PeerVersionCalls {
   readonly errors: number;
   readonly latency: PeerLatency | undefined;
   readonly instances: readonly PeerInstanceCalls[];
+  readonly clientErrors: number;
+  readonly unfilteredCalls: number;
 }
 
 export function writePeerVersionCalls(writer: WireWriter, message: PeerVersionCalls): void {
@@ -111,6 +113,8 @@ export function writePeerVersionCalls(writer: WireWriter, message: PeerVersionCa
   writer.uint(4, message.errors);
   if (message.latency !== undefined) { writePeerLatency(writer.beginMessage(5), message.latency); writer.endMessage(); }
   for (const item of message.instances) { writePeerInstanceCalls(writer.beginMessage(6), item); writer.endMessage(); }
+  writer.uint(7, message.clientErrors);
+  writer.uint(8, message.unfilteredCalls);
 }
 
 export function readPeerVersionCalls(reader: WireReader, max: Readonly<Record<'instances' | 'counts', number>>): PeerVersionCalls {
@@ -120,6 +124,8 @@ export function readPeerVersionCalls(reader: WireReader, max: Readonly<Record<'i
   let $errors: PeerVersionCalls['errors'] = 0;
   let $latency: PeerVersionCalls['latency'];
   const $instances: PeerVersionCalls['instances'][number][] = [];
+  let $clientErrors: PeerVersionCalls['clientErrors'] = 0;
+  let $unfilteredCalls: PeerVersionCalls['unfilteredCalls'] = 0;
   while (reader.next()) {
     switch (reader.field) {
       case 1: $target = reader.string(); break;
@@ -128,10 +134,12 @@ export function readPeerVersionCalls(reader: WireReader, max: Readonly<Record<'i
       case 4: $errors = reader.uint(); break;
       case 5: $latency = readPeerLatency(reader.message(), max); break;
       case 6: if ($instances.push(readPeerInstanceCalls(reader.message(), max)) > max.instances) throw new WireError('too many instances', reader.offset); break;
+      case 7: $clientErrors = reader.uint(); break;
+      case 8: $unfilteredCalls = reader.uint(); break;
       default: reader.skip();
     }
   }
-  return { target: $target, version: $version, calls: $calls, errors: $errors, latency: $latency, instances: $instances };
+  return { target: $target, version: $version, calls: $calls, errors: $errors, latency: $latency, instances: $instances, clientErrors: $clientErrors, unfilteredCalls: $unfilteredCalls };
 }
 
 export interface PeerInstanceCalls {

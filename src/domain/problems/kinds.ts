@@ -321,9 +321,14 @@ const calls = {
     `A service or version fails ${tooManyErrors}. Critical from ${t.criticalErrorPercent} % on.`,
     `${explain}, and what it depends on: \`rollcall map SERVICE\``,
   ),
+  'calls-rejected': warning(
+    10,
+    `The share of calls that a version rejects, such as with 404 or \`UNIMPLEMENTED\`, is ${t.rejectedPercent} percentage points above that of the other versions, beyond chance. Critical if it rejects nearly all; then it stays listed after the others have left.`,
+    `repair that version, or deploy the former one again; ${explain}`,
+  ),
   'calls-slow': warning(
     20,
-    `A version takes ${slower}, than the others; or a service than it usually does. A service that usually takes over ${formatAge(t.slowMs)} is a notice.`,
+    `A version takes ${slower}, than the others; or a service than it usually does. Instances in their first minute do not count. A service that usually takes over ${formatAge(t.slowMs)} is a notice.`,
     `${explain}, and what it depends on: \`rollcall map SERVICE\``,
   ),
   'instances-fail-calls': warning(
@@ -343,8 +348,8 @@ const calls = {
   ),
   'instances-idle': warning(
     30,
-    `An instance completes no call in a minute, while those with its version, zone, weight and tags complete ${t.peerCalls} or more each, evenly. A notice if that affects half of them.`,
-    'check whether it hangs, and restart or drain it; if callers leave it out on purpose, give it a tag of its own',
+    `An instance completes no call in a minute, while those with its version, zone, weight and tags complete ${t.peerCalls} or more each, evenly. A notice if that affects half of them. Or its whole version completes none, although its route or weight gives it ${t.dueCalls} or more from callers without a filter.`,
+    'check whether it hangs or accepts no connection, and restart or drain it; if callers leave it out on purpose, give it a tag of its own',
   ),
   'instances-still-called': warning(
     repeated,

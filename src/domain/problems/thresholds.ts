@@ -32,6 +32,10 @@ export const thresholds = {
   errors: 5,
   errorPercent: 2,
   criticalErrorPercent: 20,
+  /** Percentage points by which a version rejects more calls than the others. */
+  rejectedPercent: 20,
+  /** Standard errors of that difference. */
+  rejectedSigmas: 4,
   timedCalls: 10,
   /** An instance or version stands out if it is this many times worse than its peers. */
   outlierFactor: 3,
@@ -41,5 +45,7 @@ export const thresholds = {
   /** A younger instance may be warming up, and has had less time to get calls. */
   settledMs: minuteMs,
   peerCalls: 10,
+  /** An instance that is due this many calls does not miss them all by chance. */
+  dueCalls: 20,
   busyCalls: 300,
 } as const;

@@ -8,11 +8,12 @@ import type { VersionTally } from '../api/traffic/map-types.ts';
 import type { ServiceTally } from '../api/traffic/recent-calls.ts';
 import { type Finding, finding, medianOf, shortName } from './finding.ts';
 import { placeOf } from './placement.ts';
+import { rejectionFindings } from './rejection-findings.ts';
 
 type Counts = Pick<CallTally, 'calls' | 'errors'>;
 type ViewOf = (id: string) => Uint8Array | undefined;
 
-const callKinds = /^(?:calls-(?:fail|slow)|instances-(?:fail-calls|slow|busy|idle|still-called))$/;
+const callKinds = /^(?:calls-(?:fail|rejected|slow)|instances-(?:fail-calls|slow|busy|idle|still-called))$/;
 const failedText = 'calls failed in the last minute';
 const percentiles = [
   [50, 'median'],
@@ -27,16 +28,36 @@ export interface CalledService {
   readonly usualUs: number | undefined;
   /** Whether the list already says that this instance fails calls; '': the service or a version. */
   readonly isFailing: (id: string) => boolean;
+  /** Whether the list already says that this version rejects calls. */
+  readonly isRejecting: (version: string) => boolean;
   readonly nowMs: number;
 }
 
 export function callFindings(service: CalledService): Finding[] {
-  return [
+  const { isRejecting, tally, target } = service;
+  const rejections = rejectionFindings(target, tally.versions, isRejecting);
+  // Rejections are quick, and would make the working versions look slow.
+  const working = tally.versions.filter(({ version }) => !rejections.some((each) => each.version === version));
+  const found = [
     ...errorFindings(service),
+    ...rejections,
     ...strayFindings(service),
-    ...slowFindings(service),
-    ...service.tally.versions.flatMap((each) => busyFindings(service, each)),
+    ...slowFindings(service, working),
+    ...tally.versions.flatMap((each) => busyFindings(service, each)),
   ];
+  return found.map((each) =>
+    each.instance === '' && each.version !== ''
+      ? { ...each, suspectsVersion: hasOtherVersion(service, each.version) }
+      : each,
+  );
+}
+
+/** The figures outlast the versions that a deployment has replaced. Those of older libraries name no instances. */
+function hasOtherVersion(service: CalledService, own: string): boolean {
+  return service.tally.versions.some(
+    ({ instances, version }) =>
+      version !== own && (instances.length === 0 ? version !== '' : instances.some(({ id }) => getsCalls(service, id))),
+  );
 }
 
 export function failsTooOften(counts: Counts): boolean {
@@ -125,16 +146,17 @@ function* strayFindings({ tally, target, viewOf }: CalledService): Generator<Fin
   }
 }
 
-function* slowFindings(service: CalledService): Generator<Finding> {
+function* slowFindings(service: CalledService, working: readonly VersionTally[]): Generator<Finding> {
   const { tally, target, usualUs } = service;
   if ((percentileUs(tally.latency, 100) ?? 0) < t.slowerByMs * 1_000) return;
   const versions: (CallTally & { readonly version: string })[] = [];
-  for (const all of tally.versions) {
+  for (const all of working) {
     const slow = slowAmong(all.instances, 'at its peers');
     if (withPeers(service, [...slow.keys()], all.instances).length === 0) slow.clear();
     for (const [{ id }, evidence] of slow)
       if (isSettled(service, id)) yield* ofInstance('instances-slow', service, id, { evidence });
-    const rest = slow.size === 0 ? all : all.instances.filter((each) => !slow.has(each)).reduce(mergeTallies, noTally);
+    const usual = all.instances.filter((each) => !slow.has(each) && !isNew(service, each.id));
+    const rest = usual.length === all.instances.length ? all : usual.reduce(mergeTallies, noTally);
     versions.push({ version: all.version, ...rest });
   }
   const slow = slowAmong(versions, 'in the other versions');
@@ -205,16 +227,18 @@ function busyFindings(service: CalledService, { instances }: VersionTally): Find
 
 /** Empty if these are the last callable instances: they may only be overloaded, and must not be drained too. */
 function withPeers<Each extends { readonly id: string }>(
-  { viewOf }: CalledService,
+  service: CalledService,
   outliers: readonly Each[],
   all: readonly Each[],
 ): readonly Each[] {
-  const getsCalls = ({ id }: Each): boolean => {
-    const view = viewOf(id);
-    return view !== undefined && isCallable(view);
-  };
+  const isCalled = ({ id }: Each): boolean => getsCalls(service, id);
   const own = new Set(outliers);
-  return outliers.some(getsCalls) && !all.some((each) => !own.has(each) && getsCalls(each)) ? [] : outliers;
+  return outliers.some(isCalled) && !all.some((each) => !own.has(each) && isCalled(each)) ? [] : outliers;
+}
+
+function getsCalls({ viewOf }: CalledService, id: string): boolean {
+  const view = viewOf(id);
+  return view !== undefined && isCallable(view);
 }
 
 /** The errors of another cluster's instance, such as `eu/web-1`, count for the service. */
@@ -225,6 +249,11 @@ function isLocal(id: string): boolean {
 function isSettled({ nowMs, viewOf }: CalledService, id: string): boolean {
   const view = viewOf(id);
   return view !== undefined && nowMs - metaOf(view).createTimeMs >= t.settledMs;
+}
+
+/** It may be warming up, which makes neither its version nor its service slow. */
+function isNew(service: CalledService, id: string): boolean {
+  return service.viewOf(id) !== undefined && !isSettled(service, id);
 }
 
 /** An instance that gets no more calls does no more harm. */

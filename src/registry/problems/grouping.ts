@@ -137,7 +137,7 @@ function plainProblem(group: Group): Problem {
     id: [kind, namesMember ? member : '', target, version, name].filter(Boolean).join(' '),
     title,
     evidence: [evidence, where].filter(Boolean).join('; '),
-    next: version !== '' && kind.startsWith('calls-') ? rollBack(group[0]) : nextStep(group[0]),
+    next: group[0].suspectsVersion ? rollBack(group[0]) : nextStep(group[0]),
   };
 }
 

@@ -1,50 +1,67 @@
 // A call that hangs is never reported, and callers avoid an instance that fails. Both leave it without figures.
 import { WireReader } from '../../base/encoding/wire-reader.ts';
-import { isCallable, metaOf, socketsOf, specOf, weightIn } from '../../core/state-machine/codecs/view-codec.ts';
+import {
+  isCallable,
+  metaOf,
+  routeMarkOf,
+  socketsOf,
+  specOf,
+  weightIn,
+} from '../../core/state-machine/codecs/view-codec.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
+import type { RouteMark } from '../../domain/routing/route-parts.ts';
 import type { CalledService } from './call-findings.ts';
-import { type Finding, finding, groupBy, namesOf } from './finding.ts';
+import { type Finding, finding, groupBy, medianOf, namesOf } from './finding.ts';
 import { type Place, placeOf, visit } from './placement.ts';
 
 const tagsField = 7;
 
 interface Candidate {
   readonly place: Place;
-  /** Equal for instances that callers have no usual reason to tell apart. */
-  readonly likeness: string;
+  readonly weight: number;
+  readonly tags: string;
+  /** Its part of the route. Undefined: the service has none. */
+  readonly route: RouteMark | undefined;
   readonly socket: string;
   readonly successes: number;
 }
 
-/** Instances without a successful call, among equal ones that share their calls evenly. */
-export function* idleFindings(
-  state: () => Registry,
-  { isFailing, nowMs, tally, target }: CalledService,
-): Generator<void, Finding[]> {
+/** Instances without a successful call, although callers have no reason to leave them out. */
+export function* idleFindings(state: () => Registry, service: CalledService): Generator<void, Finding[]> {
+  const { nowMs, tally, target } = service;
   const working = tally.versions.flatMap(({ instances }) => instances.filter(({ calls, errors }) => calls > errors));
-  const { namespace, service } = namesOf(target);
-  const registered = state().services(namespace, service, '', 1).services[0]?.instances ?? 0;
-  if (working.length >= registered || !working.some(({ calls }) => calls >= thresholds.peerCalls)) return [];
+  const names = namesOf(target);
+  const registered = state().services(names.namespace, names.service, '', 1).services[0]?.instances ?? 0;
   const successesOf = new Map(working.map(({ calls, errors, id }) => [id, calls - errors]));
+  if (working.length >= registered || sumOf(successesOf.values()) < thresholds.peerCalls) return [];
   // Calls without an instance id may be those of the idle ones.
-  const exact = tally.versions.filter(
-    ({ calls, instances }) => instances.reduce((sum, each) => sum + each.calls, 0) >= calls,
+  const inexact = new Set(
+    tally.versions.flatMap(({ calls, instances, version }) =>
+      sumOf(instances.map((each) => each.calls)) < calls ? version : [],
+    ),
   );
-  const versions = new Set(exact.map(({ version }) => version));
   const all: Candidate[] = [];
   yield* visit(state, target, (view) => {
     const [place, spec] = [placeOf(view), specOf(view)];
-    if (!isCallable(view) || !versions.has(place.version)) return;
+    if (!isCallable(view) || inexact.has(place.version)) return;
     const successes = successesOf.get(place.instance) ?? 0;
     if (successes === 0 && nowMs - metaOf(view).createTimeMs < thresholds.settledMs) return;
-    const likeness = JSON.stringify([place.version, place.zone, weightIn(spec), tagsOf(spec)]);
-    all.push({ place, likeness, successes, socket: JSON.stringify(socketsOf(spec).slice(0, 1)) });
+    const socket = JSON.stringify(socketsOf(spec).slice(0, 1));
+    const tags = JSON.stringify(tagsOf(spec));
+    all.push({ place, successes, socket, tags, weight: weightIn(spec) ?? 100, route: routeMarkOf(view) });
   });
   // Callers get only one of the instances with the same address.
   const calledSockets = new Set(all.flatMap(({ socket, successes }) => (successes > 0 ? socket : [])));
-  return [...groupBy(all, ({ likeness }) => likeness).values()].flatMap((equal) => {
-    const idle = equal.filter(({ socket }) => !calledSockets.has(socket));
+  const distinct = all.filter(({ socket, successes }) => successes > 0 || !calledSockets.has(socket));
+  return [...amongEquals(service, distinct), ...ofUncalledVersions(service, distinct)];
+}
+
+/** Needs no knowledge of the callers: they have no usual reason to tell such instances apart. */
+function amongEquals({ isFailing, target }: CalledService, all: readonly Candidate[]): Finding[] {
+  const groups = groupBy(all, ({ place, tags, weight }) => JSON.stringify([place.version, place.zone, weight, tags]));
+  return [...groups.values()].flatMap((equal) => {
+    const idle = equal.filter(({ successes }) => successes === 0);
     const counts = equal.flatMap(({ successes }) => successes || []).sort((a, b) => a - b);
     const [fewest = 0, most = 0] = [counts[0], counts.at(-1)];
     if (idle.length > counts.length || fewest < thresholds.peerCalls || most > 2 * fewest) return [];
@@ -56,6 +73,41 @@ export function* idleFindings(
         : finding('instances-idle', { target, evidence, severity, ...place }),
     );
   });
+}
+
+/** A gRPC channel never calls a version that accepts no connection, so it has neither errors nor equal peers. */
+function ofUncalledVersions({ tally, target }: CalledService, all: readonly Candidate[]): Finding[] {
+  const calls = sumOf(all.map(({ successes }) => successes));
+  const unfiltered = Math.min(calls, sumOf(tally.versions.map(({ unfilteredCalls }) => unfilteredCalls)));
+  if (unfiltered < thresholds.dueCalls) return [];
+  const called = new Set(tally.versions.map(({ version }) => version));
+  const [peers, idle] = [
+    all.filter(({ place }) => called.has(place.version)),
+    all.filter(({ place, weight }) => !called.has(place.version) && weight > 0),
+  ];
+  const partOf = ({ place, route }: Candidate): string => (route?.named ? place.version : '');
+  const sideOf = (each: Candidate): string => JSON.stringify([partOf(each), each.place.zone]);
+  const calledParts = new Set(peers.map(partOf));
+  // Callers may prefer their zone, but only within a part of the route. Keys may leave most instances without calls.
+  const loads = new Map(
+    Array.from(groupBy(peers, sideOf), ([side, own]) => [
+      side,
+      medianOf(own.flatMap(({ successes, weight }) => (weight > 0 ? successes / weight : []))),
+    ]),
+  );
+  return [...groupBy(idle, ({ place }) => place.version).values()].flatMap((own) => {
+    const isByRoute = !calledParts.has(partOf(own[0]));
+    const share = isByRoute
+      ? (own[0].route?.percent ?? 0) / 100
+      : sumOf(own.map((each) => each.weight * (loads.get(sideOf(each)) ?? 0))) / calls;
+    if (share * unfiltered < thresholds.dueCalls) return [];
+    const evidence = `its version has completed none of ${calls} calls in the last minute, despite its ${isByRoute ? 'route' : 'weight'}; it may hang, or accept no connection`;
+    return own.map(({ place }) => finding('instances-idle', { target, evidence, ...place }));
+  });
+}
+
+function sumOf(values: Iterable<number>): number {
+  return [...values].reduce((sum, each) => sum + each, 0);
 }
 
 function tagsOf(spec: Uint8Array): string[] {

@@ -26,6 +26,7 @@ export type Recorded<Value> = Value & { readonly target: string; readonly atMs: 
 
 /** A member that is further behind is replaying old changes. */
 const currentMsMax = 10_000;
+const departuresMax = 20;
 
 /** Records that are forgotten after some time. Each namespace has its own limit. */
 class Recent<Value> {
@@ -74,6 +75,8 @@ export class InstanceEvents {
   readonly flaps = new Recent<Flaps>(thresholds.flapsWithinMs);
   /** One record for each service from which a long-lived instance was deregistered. */
   readonly removals = new Recent<object>(thresholds.recentMs);
+  /** For each service, when the latest of its deregistered instances had started. They may have replaced lost ones. */
+  readonly departures = new Recent<{ readonly startsMs: readonly number[] }>(thresholds.recentMs);
   /** This member has seen all changes since then, Unix ms. */
   completeSinceMs: number;
 
@@ -89,7 +92,7 @@ export class InstanceEvents {
   }
 
   prune(nowMs: number): void {
-    for (const each of [this.losses, this.flaps, this.removals]) each.prune(nowMs);
+    for (const each of [this.losses, this.flaps, this.removals, this.departures]) each.prune(nowMs);
   }
 
   /** Runs for every change. */
@@ -103,8 +106,12 @@ export class InstanceEvents {
       else if (leaseId !== 0 && metaOf(event.view).leaseId !== leaseId)
         this.#flapped(name, 'a new registration has replaced it', nowMs);
     } else if (event.cause !== 'lease-expired' && !isCrash(event.reason)) {
-      if (leaseId === 0 || nowMs - createdMs > thresholds.longLivedMs)
-        this.removals.set({ ...name, id: '' }, nowMs, () => ({}));
+      const service = { ...name, id: '' };
+      if (leaseId === 0 || nowMs - createdMs > thresholds.longLivedMs) this.removals.set(service, nowMs, () => ({}));
+      if (stateOf(before) === 'failing') return;
+      this.departures.set(service, nowMs, (known) => ({
+        startsMs: [createdMs, ...(known?.startsMs ?? [])].sort((a, b) => b - a).slice(0, departuresMax),
+      }));
     } else if (isOffered(before) || stateOf(before) === 'failing') {
       const crash = isCrash(event.reason) ? event.reason : '';
       this.losses.set(name, nowMs, () => ({ createdMs, crash, ...placeOf(before) }));

@@ -28,6 +28,8 @@ export interface InspectedService {
   readonly calls: CallTally | undefined;
   readonly losses: readonly Recorded<Loss>[];
   readonly flaps: readonly Recorded<Flaps>[];
+  /** When instances had started that were deregistered since. */
+  readonly departedStartsMs: readonly number[];
   readonly wasRemoved: boolean;
   /** The open finding that the service has expired. It outlasts the records of the single losses. */
   readonly expiry: Finding | undefined;
@@ -51,15 +53,15 @@ const sameStartMs = 60_000;
 const restart = { overlapMs: 30_000, sameStartMs: 10_000 } as const;
 
 export function* inspectService(service: InspectedService): Generator<void, Inspection> {
-  const { losses, nowMs, state, target } = service;
+  const { departedStartsMs, losses, nowMs, state, target } = service;
   const shares = policyOf(state().table(policyTableName), 'route', namesOf(target))?.policy.shares ?? [];
   const unserved = new Map(
     shares.filter(({ percent }) => percent > 0).map(({ percent, version }) => [version, percent]),
   );
   const tally = emptyTally();
   const found: Finding[] = [];
-  // A lost instance may have replaced an earlier one.
-  const startsMs = losses.map(({ createdMs }) => createdMs);
+  // An instance that is gone too may have replaced an earlier one, as the next run of a job does.
+  const startsMs = [...losses.map(({ createdMs }) => createdMs), ...departedStartsMs];
   const warming: Finding[] = [];
   let hasSettled = false;
   yield* visit(state, target, (view) => {
@@ -109,7 +111,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
 }
 
 function* ofWhole(
-  { calls, expiry, nowMs, state, target, wasRemoved }: InspectedService,
+  { calls, departedStartsMs, expiry, nowMs, state, target, wasRemoved }: InspectedService,
   tally: Tally,
   lost: readonly Loss[],
   reason: string | undefined,
@@ -146,7 +148,8 @@ function* ofWhole(
   } else if (registered === 0 && expiry !== undefined && nowMs - expiry.sinceMs < thresholds.lostServiceMs) {
     const { namespace, service } = namesOf(target);
     const [drain] = drainsOf(state().table(drainTableName), namespace, service);
-    if (drain === undefined) yield expiry;
+    // A short run may begin and end between two scans.
+    if (drain === undefined && departedStartsMs.every((ms) => ms < expiry.sinceMs)) yield expiry;
   } else if (registered === 0 && wasRemoved) {
     yield finding('service-removed', { target, evidence, title: `the last instance of ${name} was deregistered` });
   }

@@ -4,8 +4,8 @@ import { drainTableName, hostDrains } from '../../core/state-machine/tables/drai
 import { missingTableName, servicesWithMissing } from '../../core/state-machine/tables/missing-table.ts';
 import { walkServices } from '../../core/state-machine/walk-state.ts';
 import { serviceTarget } from '../api/allowed-commands.ts';
-import type { ClusterCalls } from '../api/traffic/recent-calls.ts';
-import { callFindings, failsTooOften } from './call-findings.ts';
+import type { ClusterCalls, ServiceTally } from '../api/traffic/recent-calls.ts';
+import { type CalledService, callFindings, failsTooOften } from './call-findings.ts';
 import { type Finding, namesOf, problemLimits } from './finding.ts';
 import { idleFindings } from './idle-findings.ts';
 import type { InstanceEvents } from './instance-events.ts';
@@ -36,10 +36,11 @@ export class ServiceScan {
 
   *run(calls: ClusterCalls['services'], listed: readonly Finding[], nowMs: number): Generator<void, Scanned> {
     const state = this.#state;
-    const [losses, flaps, removals] = [
+    const [losses, flaps, removals, departures] = [
       this.#events.losses.byService(),
       this.#events.flaps.byService(),
       this.#events.removals.byService(),
+      this.#events.departures.byService(),
     ];
     const missing = servicesWithMissing(state().table(missingTableName), problemLimits.findingsMax).map(serviceTarget);
     const failing = [...calls].flatMap(([target, tally]) => (failsTooOften(tally) ? target : []));
@@ -49,11 +50,7 @@ export class ServiceScan {
         .filter(({ endedMs, instance, lost }) => lost && instance === '' && endedMs === 0)
         .map((each) => [each.target, each]),
     );
-    const failingIds = new Set(
-      listed.flatMap(({ endedMs, instance, kind, target }) =>
-        (kind === 'instances-fail-calls' || kind === 'calls-fail') && endedMs === 0 ? `${target} ${instance}` : [],
-      ),
-    );
+    const openKeys = new Set(listed.flatMap(callKeyOf));
     const due = new Set([...expiries.keys(), ...this.#open, ...losses.keys(), ...emptied, ...missing, ...failing]);
     const drainedHosts = hostDrains(state().table(drainTableName));
     const { revision } = state().position;
@@ -68,6 +65,7 @@ export class ServiceScan {
       const recent = {
         losses: losses.get(target) ?? [],
         flaps: flaps.get(target) ?? [],
+        departedStartsMs: departures.get(target)?.[0]?.startsMs ?? [],
         expiry: expiries.get(target),
         wasRemoved: removals.has(target),
       };
@@ -77,10 +75,7 @@ export class ServiceScan {
       const found = [...(own?.findings ?? [])];
       if (open.size < problemLimits.collectedMax && (own?.isUnsettled || found.length > 0)) open.add(target);
       if (tally !== undefined && !found.some(({ kind }) => kind === 'service-down' || kind === 'mass-expiry')) {
-        const { namespace, service } = namesOf(target);
-        const viewOf = (id: string): Uint8Array | undefined => state().view(namespace, service, id);
-        const isFailing = (id: string): boolean => failingIds.has(`${target} ${id}`);
-        const called = { target, tally, viewOf, isFailing, nowMs, usualUs: this.#usual.of(target) };
+        const called = this.#called(target, tally, openKeys, nowMs);
         found.push(...callFindings(called));
         const explained = new Set(found.map(({ instance }) => instance));
         found.push(...(yield* idleFindings(state, called)).filter(({ instance }) => !explained.has(instance)));
@@ -99,6 +94,19 @@ export class ServiceScan {
     return collected;
   }
 
+  #called(target: string, tally: ServiceTally, openKeys: ReadonlySet<string>, nowMs: number): CalledService {
+    const { namespace, service } = namesOf(target);
+    return {
+      target,
+      tally,
+      nowMs,
+      usualUs: this.#usual.of(target),
+      viewOf: (id) => this.#state().view(namespace, service, id),
+      isFailing: (id) => openKeys.has(`fails ${target} ${id}`),
+      isRejecting: (version) => openKeys.has(`rejects ${target} ${version}`),
+    };
+  }
+
   /** Each of these services and of the changed ones, once, and whether it has changed. Others may be among them. */
   *#targets(wanted: Set<string>): Generator<readonly [string, boolean]> {
     const since = this.#scannedTo;
@@ -109,6 +117,13 @@ export class ServiceScan {
     }
     for (const target of wanted) yield [target, false];
   }
+}
+
+/** Identifies the open findings that need less evidence to stay than to begin. */
+function callKeyOf({ endedMs, instance, kind, target, version }: Finding): string[] {
+  if (endedMs > 0) return [];
+  if (kind === 'calls-rejected') return [`rejects ${target} ${version}`];
+  return kind === 'instances-fail-calls' || kind === 'calls-fail' ? [`fails ${target} ${instance}`] : [];
 }
 
 function isEmpty(state: Registry, target: string): boolean {

@@ -1,3 +1,4 @@
+import { mergeTallies, noTally } from '../../domain/latency.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { ClusterCalls } from '../api/traffic/recent-calls.ts';
 import { isSlower, reliableUs } from './call-findings.ts';
@@ -22,7 +23,9 @@ export class UsualLatency {
       if (us > 0 && endedMs === 0 && !this.#known.has(target)) this.#known.set(target, { us, atMs: nowMs });
     }
     for (const [target, tally] of services) {
-      const nowUs = reliableUs(tally, 50);
+      // Rejections are quick, so a repaired service would seem slow for hours.
+      const working = tally.versions.filter(({ calls, clientErrors }) => 2 * clientErrors < calls);
+      const nowUs = reliableUs(working.reduce(mergeTallies, noTally), 50);
       if (nowUs === undefined || (this.#known.size >= problemLimits.collectedMax && !this.#known.has(target))) continue;
       const { atMs = nowMs, us = nowUs } = this.#known.get(target) ?? {};
       const part = Math.min(1, Math.max(0, nowMs - atMs) / adaptsInMs[isSlower(nowUs, us) ? 'slower' : 'usual']);

@@ -10,7 +10,8 @@ import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 const { v1 } = rollcall;
 
 function digest(service: string, figures: Partial<CallDigest> = {}): CallDigest {
-  return { target: `default/${service}`, version: '', calls: 0, errors: 0, totalUs: 0, slowestUs: 0, ...figures };
+  const none = { calls: 0, errors: 0, clientErrors: 0, totalUs: 0, slowestUs: 0 };
+  return { target: `default/${service}`, version: '', ...none, ...figures };
 }
 
 function open(level = 8) {

@@ -19,6 +19,8 @@ const origin = '127.0.0.1:1';
 export interface Load {
   readonly calls?: number;
   readonly errors?: number;
+  /** Client errors. */
+  readonly rejected?: number;
   readonly ms?: number;
   readonly version?: string;
 }
@@ -97,9 +99,22 @@ export async function monitoredCluster(options: ConsulClusterOptions = {}) {
         }
         const digests = detailedDigests([{ name: { namespace: 'default', service: 'web' }, versions: meter.take() }]);
         const report = parseReportCalls(v1.ReportCallsRequest.encode({ intervalMs: 5_000, ...digests }).finish());
-        servicesOf(cluster.follower).callers.window.add(report.digests, 'caller');
+        const rejectedBy = (own: string): number =>
+          Object.values(loads).reduce(
+            (sum, { rejected = 0, version = 'v1' }) => sum + (version === own ? rejected : 0),
+            0,
+          );
+        const counted = report.digests.map((each) => ({ ...each, clientErrors: rejectedBy(each.version) }));
+        servicesOf(cluster.follower).callers.window.add(counted, 'caller');
         await cluster.run(5_000);
       }
+    },
+    /** The caller of `pass` follows `web` with this query. */
+    follow: (query: rollcall.v1.ResolveRequest.$Properties = {}): void => {
+      const sink = { send: () => true, fail: () => undefined };
+      const open = { query: { service: 'web', ...query } };
+      const stream = servicesOf(cluster.follower).traffic.follows.open(sink, { actor: 'root', origin });
+      stream.receive(v1.FollowRequest.encode({ followId: 1, open }).finish());
     },
     /** Moves only the wall clock. */
     skipHours: (hours: number): void => cluster.clock.setWallMs(cluster.clock.wallMs() + hours * 3_600_000),

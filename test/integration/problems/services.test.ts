@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
+import { MemoryAgent } from '../../kit/doubles/memory-agent.ts';
 import { monitoredCluster } from './monitored-cluster.ts';
 
 const { INSTANCE_STATUS_DOWN: down, INSTANCE_STATUS_STARTING: starting } = rollcall.v1.InstanceStatus;
@@ -173,9 +174,10 @@ it('a quiet service has not recovered until a call succeeds, and the only host i
 });
 
 it('blames a version, or the whole service', async () => {
-  const { open, pass, register } = await monitoredCluster();
+  const { open, pass, register, skipHours } = await monitoredCluster();
   await register('web-1');
   await register('web-2', { version: 'v2' });
+  skipHours(1);
   await pass(30, { 'web-1': {}, 'web-2': { version: 'v2', errors: 5, ms: 500 } });
   expect(open()).toEqual([
     'calls-fail: version v2 of web fails 25% of its calls',
@@ -183,6 +185,117 @@ it('blames a version, or the whole service', async () => {
   ]);
   await pass(80, { 'web-1': { errors: 2, ms: 400 } });
   expect(open().sort()).toEqual(['calls-fail: web fails 10% of its calls', 'calls-slow: web has become slow']);
+});
+
+it('gives a new version a minute to become quick', async () => {
+  const { list, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1');
+  skipHours(1);
+  await register('web-2', { version: 'v2' });
+  await pass(25, { 'web-1': {}, 'web-2': { version: 'v2', ms: 500 } });
+  await pass(60, { 'web-1': {}, 'web-2': { version: 'v2' } });
+  expect(list().problems).toEqual([]);
+});
+
+it('blames a version that rejects its calls, also after it has replaced the others', async () => {
+  const { call, list, open, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1');
+  await register('web-2', { version: 'v2' });
+  skipHours(1);
+  const broken = { 'web-2': { version: 'v2', rejected: 20, ms: 1 } };
+  await pass(30, { 'web-1': { rejected: 8, ms: 200 }, ...broken });
+  const expected = ['calls-rejected: version v2 of web rejects 100% of its calls'];
+  expect(open()).toEqual(expected);
+  expect(list().problems).toMatchObject([{ severity: 'critical', next: expect.stringContaining('--version v2') }]);
+  await call('Deregister', { key: { service: 'web', id: 'web-1' } });
+  await pass(10, broken);
+  expect(list().problems[0]?.next).not.toContain('drain');
+  await pass(90, broken);
+  expect(open()).toEqual(expected);
+  await pass(30, { 'web-2': { version: 'v2' } });
+  expect(open()).toEqual([]);
+});
+
+it.each([
+  ['all versions reject alike', { rejected: 19 }, { rejected: 20 }],
+  ['a difference may be chance', { rejected: 4 }, { calls: 2, rejected: 1 }],
+  ['a difference is small', { calls: 900 }, { calls: 900, rejected: 170 }],
+])('rejections are no problem if %s', async (_, old, canary) => {
+  const { list, pass, register } = await monitoredCluster();
+  await register('web-1');
+  await register('web-2', { version: 'v2' });
+  await pass(70, { 'web-1': old, 'web-2': { version: 'v2', ...canary } });
+  expect(list().problems).toEqual([]);
+});
+
+const far = { locality: { zone: 'far' } };
+
+it.each([
+  { name: 'its weight', isListed: true },
+  { name: 'a route, in another zone', percent: 10, fields: far, isListed: true },
+  { name: 'a route of 0%', percent: 0 },
+  { name: 'a route that gives it few calls', percent: 1 },
+  { name: 'its weight, in another zone', fields: far },
+  { name: 'a weight of 0', fields: { weight: 0 } },
+  { name: 'callers with a filter', percent: 10, query: { filter: { versionRange: '1.x' } } },
+  { name: 'callers with a subset', query: { limit: 3 } },
+])('judges a sole canary without calls by $name', async ({ fields, isListed, percent, query }) => {
+  const { call, follow, open, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3');
+  await register('web-4', { version: 'v2', ...fields });
+  skipHours(1);
+  if (percent !== undefined) await call('SetPolicy', { ...route, route: { shares: [{ version: 'v2', percent }] } });
+  follow(query);
+  await pass(70, usual);
+  const idle = open().filter((each) => !each.startsWith('callers-stale'));
+  expect(idle).toEqual(isListed ? ['instances-idle: version v2: instance web-4 of web completes no calls'] : []);
+});
+
+it.each([0, 1])('a job that has failed is well once a later run has succeeded, %i hours on', async (hours) => {
+  const { call, open, pass, register, skipHours } = await monitoredCluster();
+  const run = async (id: string, code: number): Promise<void> => {
+    await register(id, {}, 60_000);
+    await call('Deregister', { key: { service: 'job', id }, reason: `its command exited with ${code}` });
+    await pass(20);
+  };
+  await run('job-1', 1);
+  skipHours(hours);
+  await pass(10);
+  expect(open()).toEqual(['service-down: job has no healthy instance']);
+  await run('job-2', 0);
+  expect(open()).toEqual([]);
+});
+
+it('a service stays down when its agent removes it for its check, but not if its owner does', async () => {
+  const { cluster, list, open, pass } = await monitoredCluster();
+  const agent = await new MemoryAgent(cluster, 'one', '10.0.1.1').start();
+  for (const Name of ['db', 'web']) {
+    const Check = { TTL: '5s', Status: 'passing', DeregisterCriticalServiceAfter: '1m' };
+    await agent.put('agent/service/register', { Name, Port: 80, Check });
+  }
+  await pass(30);
+  await agent.put('agent/service/deregister/web');
+  await pass(120);
+  expect(await cluster.json('health/service/db')).toEqual([]);
+  expect(open()).toEqual([
+    'service-down: db has no healthy instance',
+    'service-removed: the last instance of web was deregistered',
+  ]);
+  expect(list().problems[0]?.evidence).toContain('its check has failed for too long');
+});
+
+it('names at most 100 instances of a problem, and counts all', async () => {
+  const { list, pass, register } = await monitoredCluster();
+  await register('web-0');
+  for (const [from, to, parts] of [
+    [1, 1, 0],
+    [2, 100, 100],
+    [101, 101, 100],
+  ] as const) {
+    for (let host = from; host <= to; host++) await register(`web-${host}`, { status: down });
+    await pass(20);
+    expect(list().problems).toMatchObject([{ instances: to, parts: { length: parts } }]);
+  }
 });
 
 it('names a dead zone once, and keeps its hosts until they are replaced', async () => {

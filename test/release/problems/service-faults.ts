@@ -73,6 +73,7 @@ export const serviceFaults: Readonly<Record<string, Fault>> = {
   'bad calls': {
     causes: {
       'calls-fail': /version v2 of pay fails 25%/,
+      'calls-rejected': /version v2 of mail rejects 100%/,
       'calls-slow': /version v2 of pay is slow/,
       'instances-fail-calls': /web-4 of web fails/,
       'instances-slow': /web-5 of web is slow/,
@@ -87,6 +88,10 @@ export const serviceFaults: Readonly<Record<string, Fault>> = {
       report(stage, 'web', () => ({ 'web-1': {}, 'web-2': {}, 'web-3': {}, ...odd }));
       report(stage, 'cart', () => ({ 'cart-1': {}, 'cart-2': {} }));
       report(stage, 'pay', () => ({ 'pay-1': {}, 'pay-2': { version: 'v2', errors: 5, ms: 500 } }));
+      const digests = [0, 20].map((clientErrors, i) => {
+        return { service: 'mail', version: `v${i + 1}`, calls: 20, clientErrors, latency: { first: 20, counts: [20] } };
+      });
+      stage.tasks.every(1, () => stage.post('traffic/report-calls', { intervalMs: 1_000, digests }));
       return () =>
         stage.run(
           'drain pay --version v2',

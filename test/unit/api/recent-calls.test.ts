@@ -13,6 +13,7 @@ import { writeRecentStats } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { CallWindow, callWindowLimits } from '../../../src/registry/api/traffic/call-window.ts';
+import type { Follower } from '../../../src/registry/api/traffic/map-types.ts';
 import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
 import { RecentCalls, recentCallsMessages, recentStatsLimits } from '../../../src/registry/api/traffic/recent-calls.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
@@ -58,10 +59,13 @@ function twoMembers(featureLevel = 10) {
         return response;
       },
     };
-    const uncached = () => new RecentCalls(replica as unknown as Replica, window, clock);
+    const followers: Follower[] = [];
+    const uncached = () =>
+      new RecentCalls(replica as unknown as Replica, window, { followers: () => followers }, clock);
     const report = (sent: Report, user = 'shop'): void => window.add(parsed(sent).digests, user);
     return {
       report,
+      followers,
       call: (calls: readonly Call[], user?: string) => report(detailedDigests([metered('pay', calls)]), user),
       /** Versions, instances and outliers. */
       used: () => Array.from(quotas.all.values(), ({ used }) => used),
@@ -116,6 +120,15 @@ it('counts the calls of older libraries, but not for percentiles, and says what 
   const stats = await pay();
   expect(stats.total).toMatchObject({ calls: 1_000, errors: 90, timedCalls: 10, medianUs: 1_037, p99Us: 1_062_371 });
   expect(missingFiguresNotes(stats).join('\n')).toMatch(/no response from b\n.* lack 990 .*\n.* lack 900 /);
+});
+
+it('adds up client errors, and the successes at members whose callers have no filter', async () => {
+  const { a, all, b } = twoMembers();
+  const follower = { identity: '', origin: '', target: 'default/pay' };
+  a.followers.push(follower);
+  b.followers.push(follower, { ...follower, isFiltered: true });
+  for (const { report } of [a, a, b]) report({ digests: [{ service: 'pay', calls: 9, errors: 2, clientErrors: 3 }] });
+  expect((await all()).services.get('default/pay')?.versions).toMatchObject([{ clientErrors: 9, unfilteredCalls: 14 }]);
 });
 
 it('forgets calls after a minute, and frees their memory', async () => {
@@ -267,8 +280,9 @@ it.each<[string, Report]>([
 it('keeps the wire format of the peer query', () => {
   const { query, response } = recentCallsMessages;
   const tally = { calls: 9, errors: 1, latency: { first: 13, counts: [7, 0, 1] } };
+  const version = { target: 'a/b', version: 'v1', clientErrors: 2, unfilteredCalls: 8, ...tally };
   const sent = {
-    versions: [{ target: 'a/b', version: 'v1', instances: [{ id: 'x', ...tally }], ...tally }],
+    versions: [{ instances: [{ id: 'x', ...tally }], ...version }],
     truncated: true,
   };
   const samples = new Map([

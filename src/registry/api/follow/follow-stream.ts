@@ -163,6 +163,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
       origin,
       target: serviceTarget(request),
       claim: request.callerService,
+      isFiltered: request.matcher.key !== '' || request.countMax < Infinity,
     }));
   }
 

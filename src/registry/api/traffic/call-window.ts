@@ -16,10 +16,11 @@ export const callWindowLimits = {
 } as const;
 
 const { stepMs, steps } = callWindowLimits;
-/** A step has the latency buckets, then the calls and the errors. */
+/** A step has the latency buckets, then the calls, the errors, and for a version the client errors. */
 const callsAt = latencyBuckets;
 const errorsAt = callsAt + 1;
-const width = errorsAt + 1;
+const clientErrorsAt = errorsAt + 1;
+const width = clientErrorsAt + 1;
 
 interface Series {
   /** A ring of steps. Its size is fixed, so a count of series limits the memory. */
@@ -66,10 +67,10 @@ export class CallWindow {
       if (holding === undefined) full.add(quota);
       return holding;
     };
-    for (const { calls, errors, instances = [], latency = noLatency, target, version } of digests) {
+    for (const { calls, clientErrors, errors, instances = [], latency = noLatency, target, version } of digests) {
       const series = calls === 0 ? undefined : this.#version(target, version, acquire);
       if (series === undefined) continue;
-      record(series, this.#step, { calls, errors, latency });
+      record(series, this.#step, { calls, errors, latency }, clientErrors);
       let usualUs: number | undefined;
       const standsOut = (tally: CallTally): boolean => prominence(tally, (usualUs ??= medianOf(series))) >= 1;
       for (const tally of instances) {
@@ -79,8 +80,11 @@ export class CallWindow {
     }
   }
 
-  /** @param name `namespace/service`; '': all. */
-  read(name: string, withInstances: boolean): VersionTallies {
+  /**
+   * @param name `namespace/service`; '': all.
+   * @param unfiltered The services whose callers choose among all instances.
+   */
+  read(name: string, withInstances: boolean, unfiltered: ReadonlySet<string>): VersionTallies {
     this.#advance();
     const found = [...this.#versions.values()].filter(({ target }) => name === '' || target === name);
     const isRecent = (step: number): boolean => this.#step - step < steps;
@@ -88,6 +92,8 @@ export class CallWindow {
       versions: found.map((series) => ({
         target: series.target,
         version: series.version,
+        clientErrors: sumAt(series, clientErrorsAt),
+        unfilteredCalls: unfiltered.has(series.target) ? sumAt(series, callsAt) - sumAt(series, errorsAt) : 0,
         instances: withInstances ? Array.from(series.instances, ([id, own]) => ({ id, ...tallyOf(own) })) : [],
         ...tallyOf(series),
       })),
@@ -161,7 +167,7 @@ export class CallWindow {
 type Acquire = (quota: SharedQuota, onEvicted: () => void) => Holding | undefined;
 
 /** Ignores what would overflow a step. No other count exceeds the calls, so all sums stay consistent and safe. */
-function record({ ring }: Series, step: number, { calls, errors, latency }: CallTally): void {
+function record({ ring }: Series, step: number, { calls, errors, latency }: CallTally, clientErrors: number = 0): void {
   const start = (step % steps) * width;
   if ((ring[start + callsAt] ?? 0) + calls >= 2 ** 32) return;
   const add = (at: number, count: number): void => {
@@ -169,6 +175,7 @@ function record({ ring }: Series, step: number, { calls, errors, latency }: Call
   };
   add(callsAt, calls);
   add(errorsAt, errors);
+  add(clientErrorsAt, clientErrors);
   latency.counts.forEach((count, i) => add(latency.first + i, count));
 }
 

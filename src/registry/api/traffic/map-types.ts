@@ -26,7 +26,9 @@ export interface InstanceTally extends CallTally {
 }
 
 /** Its own numbers include the calls that `instances` lacks. */
-export interface VersionTally extends CallTally, Pick<CallDigest, 'target' | 'version'> {
+export interface VersionTally extends CallTally, Pick<CallDigest, 'clientErrors' | 'target' | 'version'> {
+  /** The successful calls of callers that are known to choose among all instances. */
+  readonly unfilteredCalls: number;
   readonly instances: readonly InstanceTally[];
 }
 
@@ -67,6 +69,8 @@ export interface Follower {
   readonly target: string;
   /** The service that the client says it is. */
   readonly claim?: string | undefined;
+  /** It gets only some instances on purpose. Only `Follow` says so. */
+  readonly isFiltered?: boolean;
 }
 
 /** A connection that keeps a lease or session alive. */

@@ -7,6 +7,8 @@ import type { InstanceTally, VersionTallies, VersionTally } from './map-types.ts
 
 /** Overhead per row: numbers, tags and length prefixes. */
 const rowHeadBytesMax = 40;
+/** For the two further numbers of a version. */
+const versionBytesMax = 20;
 
 /**
  * How much an instance stands out. It is 1 at 5 % errors, or at twice the usual latency.
@@ -24,7 +26,7 @@ export function fitting(all: VersionTallies, limits: Omit<RecentCallsRequest, 'n
   const fits = (size: number): boolean => (bytes += size) <= apiLimits.pageBytesMax;
   const versions = all.versions
     .toSorted((a, b) => b.errors - a.errors || b.calls - a.calls)
-    .filter((each, i) => i < limits.versionsMax && fits(bytesOf(each.target + each.version, each)));
+    .filter((each, i) => i < limits.versionsMax && fits(versionBytesMax + bytesOf(each.target + each.version, each)));
   const instances = versions.flatMap((each) => each.instances);
   const wholeBytes = instances.reduce((sum, each) => sum + bytesOf(each.id, each), bytes);
   if (instances.length <= limits.instancesMax && wholeBytes <= apiLimits.pageBytesMax) {

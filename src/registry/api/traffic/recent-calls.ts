@@ -13,8 +13,9 @@ import {
 } from '../../../domain/latency.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RecentFigures, RecentStats } from '../../../gen/responses.ts';
+import type { FollowHub } from '../follow/follow-hub.ts';
 import { type CallWindow, callWindowLimits } from './call-window.ts';
-import type { InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
+import type { Follower, InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
 import { fitting } from './prominent-calls.ts';
 import { type PeerQuery, requestAll } from './request-all.ts';
 
@@ -61,12 +62,15 @@ export class RecentCalls {
   readonly #clock: Clock;
   #cached: { readonly calls: ClusterCalls; readonly untilMs: number } | undefined;
 
-  constructor(replica: Replica, window: Pick<CallWindow, 'read'>, clock: Clock) {
+  constructor(replica: Replica, window: Pick<CallWindow, 'read'>, follows: Pick<FollowHub, 'followers'>, clock: Clock) {
     this.#clock = clock;
     this.#replica = replica;
     replica.onQuery('recent-calls', async (_from, bytes) => {
       const query = recentCallsMessages.query.decode(bytes);
-      return recentCallsMessages.response.encode(fitting(window.read(query.name, query.instancesMax > 0), query));
+      const withInstances = query.instancesMax > 0;
+      // Only the list of problems needs them, and a member may have many follows.
+      const unfiltered = unfilteredTargets(withInstances && query.name === '' ? follows.followers() : []);
+      return recentCallsMessages.response.encode(fitting(window.read(query.name, withInstances, unfiltered), query));
     });
   }
 
@@ -125,6 +129,13 @@ export class RecentCalls {
   }
 }
 
+/** The services that have followers, none of which has a filter. */
+function unfilteredTargets(followers: readonly Follower[]): Set<string> {
+  const targets = new Set(followers.map(({ target }) => target));
+  for (const { isFiltered, target } of followers) if (isFiltered) targets.delete(target);
+  return targets;
+}
+
 function merged(rows: readonly wire.PeerVersionCalls[]): VersionTally[] {
   const versions = new Map<string, Omit<VersionTally, 'instances'> & { readonly byId: Map<string, InstanceTally> }>();
   for (const row of rows) {
@@ -136,7 +147,9 @@ function merged(rows: readonly wire.PeerVersionCalls[]): VersionTally[] {
       const { calls, errors, latency } = added(byId.get(each.id), each);
       byId.set(each.id, { id: each.id, calls, errors, latency });
     }
-    versions.set(key, { target, version, byId, ...added(known, row) });
+    const clientErrors = row.clientErrors + (known?.clientErrors ?? 0);
+    const unfilteredCalls = row.unfilteredCalls + (known?.unfilteredCalls ?? 0);
+    versions.set(key, { target, version, byId, clientErrors, unfilteredCalls, ...added(known, row) });
   }
   return Array.from(versions.values(), ({ byId, ...rest }) => ({ instances: [...byId.values()], ...rest }));
 }

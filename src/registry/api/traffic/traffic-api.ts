@@ -107,7 +107,7 @@ export class TrafficApi {
     options.callers.addFollowers(() => this.follows.followers());
     this.#map = new CallMap(replica, options.callers, options.clock);
     this.#stats = new CallStats(replica, options.callers.history);
-    this.recentCalls = new RecentCalls(replica, options.callers.window, options.clock);
+    this.recentCalls = new RecentCalls(replica, options.callers.window, this.follows, options.clock);
     this.inventory = new Inventory(options);
     this.#recent = new RecentCallers(replica, options.clock);
     this.noteLookup = this.#recent.note;

@@ -1,0 +1,63 @@
+// A version that responds with 404 or UNIMPLEMENTED has no errors. Only its peers show how many rejections are usual.
+import { timedCalls } from '../../domain/latency.ts';
+import { thresholds } from '../../domain/problems/thresholds.ts';
+import type { VersionTally } from '../api/traffic/map-types.ts';
+import { type Finding, finding, shortName } from './finding.ts';
+
+interface Responses {
+  readonly count: number;
+  readonly rejected: number;
+}
+
+const nearlyAll = 0.9;
+
+/** @param isListed Whether the list already says that this version rejects calls. */
+export function rejectionFindings(
+  target: string,
+  versions: readonly VersionTally[],
+  isListed: (version: string) => boolean,
+): Finding[] {
+  const all = versions
+    .map(responsesOf)
+    .reduce((a, b) => ({ count: a.count + b.count, rejected: a.rejected + b.rejected }), { count: 0, rejected: 0 });
+  return versions.flatMap((each) => {
+    const { version } = each;
+    const own = responsesOf(each);
+    if (own.rejected === 0) return [];
+    const others = { count: all.count - own.count, rejected: all.rejected - own.rejected };
+    const isTotal = shareOf(own) >= nearlyAll;
+    const hasPeers = others.count >= thresholds.peerCalls;
+    // The end of its deployment does not repair it.
+    if (hasPeers ? !standsOut(own, others, all) : !(isTotal && isListed(version))) return [];
+    const who =
+      version === '' ? `${shortName(target)} without a version` : `version ${version} of ${shortName(target)}`;
+    const usual = hasPeers ? `, and ${percentText(others)} in the other versions` : '';
+    return finding('calls-rejected', {
+      target,
+      version,
+      severity: isTotal ? 'critical' : 'warning',
+      title: `${who} rejects ${percentText(own)} of its calls`,
+      evidence: `${own.rejected} of ${own.count} calls got a client error, such as 404 or UNIMPLEMENTED, in the last minute${usual}`,
+    });
+  });
+}
+
+/** Older libraries report neither latency nor rejections, so their calls do not count. */
+function responsesOf({ clientErrors, latency }: VersionTally): Responses {
+  return { count: Math.max(timedCalls(latency), clientErrors), rejected: clientErrors };
+}
+
+function standsOut(own: Responses, others: Responses, all: Responses): boolean {
+  const { errors, rejectedPercent, rejectedSigmas } = thresholds;
+  const excess = shareOf(own) - shareOf(others);
+  const sigma = Math.sqrt(shareOf(all) * (1 - shareOf(all)) * (1 / own.count + 1 / others.count));
+  return own.rejected >= errors && 100 * excess >= rejectedPercent && excess >= rejectedSigmas * sigma;
+}
+
+function shareOf({ count, rejected }: Responses): number {
+  return rejected / count;
+}
+
+function percentText(responses: Responses): string {
+  return `${Math.round(100 * shareOf(responses))}%`;
+}
