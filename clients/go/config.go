@@ -32,6 +32,9 @@ type Config struct {
 	ID string
 	// CacheDirectory lets the program start while no member responds (ROLLCALL_CACHE). Default: no cache.
 	CacheDirectory string
+	// DisablePassOverSlow gives an instance its full share even if it is much slower than the others
+	// (ROLLCALL_PASS_OVER_SLOW=false).
+	DisablePassOverSlow bool
 
 	// CA, Certificate and Key are PEM text or paths (ROLLCALL_CA, ROLLCALL_CERTIFICATE, ROLLCALL_KEY). Any of them
 	// turns TLS on. Files are read again for each connection.
@@ -52,7 +55,10 @@ type Config struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
-const localServers = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430"
+const (
+	localServers         = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430"
+	passOverSlowVariable = "ROLLCALL_PASS_OVER_SLOW"
+)
 
 var (
 	namespacePattern = regexp.MustCompile(`^[a-z0-9.-]{1,128}$`)
@@ -88,6 +94,7 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	c.Namespace = cmp.Or(c.Namespace, "default")
+	c.DisablePassOverSlow = c.DisablePassOverSlow || os.Getenv(passOverSlowVariable) == "false"
 	c.TLS = c.TLS || c.CA != "" || c.Certificate != ""
 	c.StartTimeout = cmp.Or(c.StartTimeout, 10*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
@@ -95,7 +102,9 @@ func (c Config) withDefaults() Config {
 }
 
 func (c Config) check() error {
-	switch {
+	switch text := os.Getenv(passOverSlowVariable); {
+	case !c.DisablePassOverSlow && text != "" && text != "true":
+		return invalidField(passOverSlowVariable, "%q is invalid; use true or false", text)
 	case c.StartTimeout < time.Millisecond:
 		return invalidField("StartTimeout", "%v is too short; use a duration such as 10*time.Second", c.StartTimeout)
 	case len(c.Zone) > 64 || !utf8.ValidString(c.Zone):

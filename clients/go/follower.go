@@ -66,6 +66,7 @@ func (fl *follower) feed(query routing.Query) (*feed, error) {
 
 func (fl *follower) add(query routing.Query) (*feed, error) {
 	f := &feed{client: fl.client, query: query, service: routing.NewService(query)}
+	f.service.Zone, f.service.PassOverSlow = fl.client.config.Zone, !fl.client.config.DisablePassOverSlow
 	if tracer := fl.client.config.Tracer; tracer != nil {
 		f.service.Tracer = func(ctx context.Context, target *routing.Target) (context.Context, routing.Span) {
 			return tracer(ctx, query.Namespace, query.Service, targetOf(target))

@@ -81,7 +81,8 @@ func (t Target) HostPort() string { return net.JoinHostPort(t.Address, strconv.I
 // of a service waits for the registry.
 //
 // Call done when the call has ended: with nil if the instance responded, with [ErrRejected] if it rejected the
-// request, or else with the error, so that further picks avoid it for a while.
+// request, or else with the error, so that further picks avoid it for a while. The time until then is the
+// instance's latency, so call it when the response begins, and not after a long stream.
 func (c *Client) Pick(
 	ctx context.Context, service string, options ...QueryOption,
 ) (target Target, done func(error), err error) {
@@ -100,12 +101,12 @@ func (c *Client) Pick(
 		if err == nil {
 			outcome = routing.Succeeded
 		} else if errors.Is(err, ErrRejected) {
-			outcome = routing.Rejected
+			outcome = routing.Throttled // It may stand for 429.
 		} else if errors.Is(err, context.Canceled) {
 			outcome = routing.Abandoned
 		}
 		once.Do(func() {
-			a.service.Done(a.target, a.start, outcome)
+			a.service.Done(a.target, a.call, outcome)
 			span.End(outcome)
 		})
 	}
@@ -120,7 +121,7 @@ func targetOf(t *routing.Target) Target {
 type attempt struct {
 	service *routing.Service
 	target  *routing.Target
-	start   time.Time
+	call    routing.Attempt
 }
 
 func (c *Client) firstAttempt(ctx context.Context, query routing.Query) (attempt, error) {
@@ -142,5 +143,5 @@ func (c *Client) firstAttempt(ctx context.Context, query routing.Query) (attempt
 		}
 		return attempt{}, f.service.Problem()
 	}
-	return attempt{f.service, target, now}, nil
+	return attempt{f.service, target, f.service.Begin(target, now)}, nil
 }

@@ -81,18 +81,19 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 			return nil, failure.error
 		}
 		outcome := outcomeOf(&s, response, err)
-		latency := a.service.Done(a.target, a.start, outcome)
+		latency := a.service.Done(a.target, a.call, outcome)
 		if outcome.IsSuccess() && hasBody(response) {
 			response.Body = &watchedBody{source: response.Body, request: request, attempt: a, latency: latency, span: span}
 		} else {
 			span.End(outcome)
 		}
 		if (outcome == routing.Unavailable || outcome == routing.NoResponse) && mayRetry(&s) {
-			tried, a.start = append(tried, a.target), time.Now()
+			tried = append(tried, a.target)
 			if next := a.next(tried, err); next != nil {
-				if a.target = next; err == nil {
+				if err == nil {
 					response.Body.Close()
 				}
+				a.target, a.call = next, a.service.Begin(next, time.Now())
 				continue
 			}
 		}
@@ -136,7 +137,7 @@ func (a attempt) next(tried []*routing.Target, err error) *routing.Target {
 	if targets, _ := a.service.Targets(); len(targets) == 1 && len(tried) == 1 && isDialError(err) && isTimeout(err) {
 		return targets[0]
 	}
-	return a.service.Retry(a.start, tried)
+	return a.service.Retry(time.Now(), tried)
 }
 
 // keepInService makes a redirect to the called instance relative. net/http drops credentials for another host.
@@ -186,6 +187,8 @@ func outcomeOf(s *sender, response *http.Response, err error) routing.Outcome {
 	switch {
 	case err == nil && response.StatusCode < http.StatusBadRequest:
 		return routing.Succeeded
+	case err == nil && response.StatusCode == http.StatusTooManyRequests:
+		return routing.Throttled
 	case err == nil && response.StatusCode < http.StatusInternalServerError:
 		return routing.Rejected
 	case err == nil && response.StatusCode >= http.StatusBadGateway && response.StatusCode <= http.StatusGatewayTimeout:

@@ -195,12 +195,17 @@ func (b *serviceBalancer) Pick(call balancer.PickInfo) (balancer.PickResult, err
 	switch {
 	case target != nil:
 		_, span := service.StartSpan(call.Ctx, target)
+		attempt := routing.Attempt{Start: start}
+		// A balancer sees no headers, and the end of a stream says nothing about the instance's speed.
+		if !isStream(call.FullMethodName) {
+			attempt = service.Begin(target, start)
+		}
 		return balancer.PickResult{SubConn: b.connections[target.Key].subConn, Done: func(info balancer.DoneInfo) {
 			outcome := routing.NoResponse
 			// Otherwise gRPC has discarded the pick.
 			if info.Err != nil || info.BytesSent {
 				outcome = outcomeOf(info)
-				service.Done(target, start, outcome)
+				service.Done(target, attempt, outcome)
 			}
 			span.End(outcome)
 		}}, nil

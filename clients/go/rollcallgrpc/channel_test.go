@@ -117,6 +117,33 @@ func TestRetryPolicyAvoidsTheFailedInstance(t *testing.T) {
 	})
 }
 
+func TestOnlyUnaryCallsMakeAnInstanceSlow(t *testing.T) {
+	for name, want := range map[string]int{
+		method: 5, "/rollcall.goclient.Traffic/Resolve": 5, "/rollcall.goclient.Traffic/Follow": 50,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n, conn := dial(t, "rollcall:///web", "{}")
+			n.Accept(pb.MethodFollow).Send(Answer("one", 1, "a", "b"))
+			arrivals(n, conn)
+			go conn.Invoke(t.Context(), name, &pb.Endpoint{}, &pb.Endpoint{})
+			long := n.Accept(name)
+			time.Sleep(2 * time.Second)
+			long.Respond(&pb.Endpoint{})
+			Between(t, arrivals(n, conn)[long.Address], want-2, want+2)
+		})
+	}
+}
+
+func TestSharesSpanZones(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, conn := dial(t, "rollcall:///web", "{}")
+		answer := Answer("one", 1, "a", "b")
+		answer.Targets[0].Share, answer.Targets[1].Endpoint.Zone, answer.WarmUpMs = 4000, "far", 60_000
+		n.Accept(pb.MethodFollow).Send(answer)
+		Between(t, arrivals(n, conn)["b:80"], 17, 23)
+	})
+}
+
 func TestRejectedCallsAreClientErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, conn := dial(t, "rollcall:///web", "{}")

@@ -15,6 +15,7 @@ type Outcome int
 const (
 	Succeeded   Outcome = iota
 	Rejected            // Like Succeeded, but the figures count a client error.
+	Throttled           // Like Rejected, but its speed proves nothing.
 	Erred               // A server error. Only an outlier is avoided.
 	Abandoned           // Like Erred, but the caller gave up. The figures count it as an error only after maxCancelTime.
 	Unavailable         // The target responded that it cannot serve. It is avoided at once.
@@ -22,13 +23,13 @@ const (
 )
 
 // IsSuccess reports whether the target has worked, perhaps by rejecting the request.
-func (o Outcome) IsSuccess() bool { return o == Succeeded || o == Rejected }
+func (o Outcome) IsSuccess() bool { return o == Succeeded || o == Rejected || o == Throttled }
 
 func (o Outcome) result(duration time.Duration) figures.Result {
 	switch {
 	case o == Succeeded, o == Abandoned && duration < maxCancelTime:
 		return figures.OK
-	case o == Rejected:
+	case o == Rejected, o == Throttled:
 		return figures.ClientError
 	}
 	return figures.Error
@@ -51,6 +52,7 @@ type health struct {
 	avoidUntil, trialUntil    time.Time
 	avoided                   bool
 	named, timedOut           atomic.Bool
+	cost                      cost
 }
 
 func (h *health) isProven() bool { return h.lastSuccess > 0 && h.errors == 0 }
@@ -59,8 +61,9 @@ func (h *health) isProven() bool { return h.lastSuccess > 0 && h.errors == 0 }
 func (s *Service) Missed() { s.Meter.Count("", "", 0, figures.Error) }
 
 // Done records the end of an attempt, and returns its duration.
-func (s *Service) Done(t *Target, start time.Time, outcome Outcome) time.Duration {
-	duration := time.Since(start)
+func (s *Service) Done(t *Target, call Attempt, outcome Outcome) time.Duration {
+	duration := time.Since(call.Start)
+	now := call.Start.Add(duration)
 	s.Meter.Count(t.Endpoint.Version, t.Endpoint.Id, duration, outcome.result(duration))
 	if outcome == Abandoned {
 		outcome = Erred
@@ -69,6 +72,7 @@ func (s *Service) Done(t *Target, start time.Time, outcome Outcome) time.Duratio
 	defer s.mu.Unlock()
 	s.outcomes++
 	h := t.health
+	h.cost.end(call, now, outcome != Succeeded && outcome != Rejected)
 	if outcome.IsSuccess() {
 		if h.avoidances > 0 {
 			s.refreshAt = time.Time{}
@@ -79,7 +83,7 @@ func (s *Service) Done(t *Target, start time.Time, outcome Outcome) time.Duratio
 	if h.errors++; h.errors == 1 {
 		h.failingSince = s.outcomes
 	}
-	if now := start.Add(duration); !now.Before(h.avoidUntil) && (outcome != Erred || t.isOutlier()) {
+	if !now.Before(h.avoidUntil) && (outcome != Erred || t.isOutlier()) {
 		h.avoidUntil = now.Add(min(minAvoidance<<min(h.avoidances, 5), maxAvoidance))
 		h.trialUntil, h.failingSince = h.avoidUntil.Add(trialTime), s.outcomes
 		h.avoidances++

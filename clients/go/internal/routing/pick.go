@@ -22,6 +22,14 @@ func (s *Service) Pick(now time.Time, usable func(*Target) bool) *Target {
 	defer s.mu.Unlock()
 	s.refresh(now)
 	s.retryCredit = min(s.retryCredit+1, maxRetries*callsPerRetry)
+	first := s.byShare(usable)
+	if first == nil || !s.PassOverSlow {
+		return first
+	}
+	return first.orFasterPeer(now, usable)
+}
+
+func (s *Service) byShare(usable func(*Target) bool) *Target {
 	if g := s.groups.next(); g != nil {
 		if t := g.open.next(); t != nil && (usable == nil || usable(t)) {
 			return t
@@ -33,7 +41,7 @@ func (s *Service) Pick(now time.Time, usable func(*Target) bool) *Target {
 	return best(s.targets, usable)
 }
 
-// Substitute returns a usable target that can replace t without changing routes or zones, or nil.
+// Substitute returns a usable target with the group and priority of t, or nil.
 func (s *Service) Substitute(t *Target, usable func(*Target) bool) *Target {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +116,7 @@ func (t *Target) rank() uint64 {
 	return uint64(t.Priority)
 }
 
-// refresh brings the wheels up to date, so that most picks need only two binary searches.
+// refresh brings the wheels up to date, so that most picks need only binary searches.
 func (s *Service) refresh(now time.Time) {
 	if now.Before(s.refreshAt) {
 		return
@@ -130,6 +138,7 @@ func (s *Service) refresh(now time.Time) {
 		if t == t.group.targets[0] {
 			t.group.markAvoided(now)
 			t.group.fillWheel(now)
+			t.group.findPeers(now, s.Zone)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func shares(t *testing.T, s *Service, want map[string]int) {
 
 func finish(s *Service, outcome Outcome, indexes ...int) {
 	for _, i := range indexes {
-		s.Done(s.targets[i], time.Now(), outcome)
+		s.Done(s.targets[i], Attempt{Start: time.Now()}, outcome)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestOnlyALateCancellationIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, report := serviceWith(Query{}, Answer("one", 1, "a")), figures.Report{}
 		finish(s, Abandoned, 0, 0)
-		s.Done(s.targets[0], time.Now().Add(-time.Second), Abandoned)
+		s.Done(s.targets[0], Attempt{Start: time.Now().Add(-time.Second)}, Abandoned)
 		report.Take("default", "web", &s.Meter)
 		Equal(t, report.Request().Digests[0].Errors, 1)
 	})

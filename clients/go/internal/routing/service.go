@@ -1,5 +1,5 @@
 // Package routing picks the target of each call. Members decide priorities and shares; this package adds what only
-// the caller knows, namely which targets fail.
+// the caller knows, namely which targets fail or are slow.
 package routing
 
 import (
@@ -76,6 +76,8 @@ type Target struct {
 	kept    bool
 	group   *group
 	health  *health
+	peers   *wheel[*Target] // Nil while it is avoided.
+	place   int             // In peers.
 }
 
 // IsLastResort reports whether the target gets calls only if all others fail.
@@ -89,8 +91,12 @@ func (t *Target) TimedOut() *atomic.Bool { return &t.health.timedOut }
 
 // Service holds the targets of one query.
 type Service struct {
-	Tracer func(context.Context, *Target) (context.Context, Span) // Optional; set before the first use.
-	Meter  figures.Meter
+	// Options, to set before the first use.
+	Tracer       func(context.Context, *Target) (context.Context, Span)
+	Zone         string // The caller's.
+	PassOverSlow bool
+
+	Meter figures.Meter
 
 	selectsRole bool // A tag may name a role, such as primary, which two instances must not have at once.
 
