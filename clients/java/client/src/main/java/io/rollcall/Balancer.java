@@ -1,9 +1,8 @@
 package io.rollcall;
 
 import io.rollcall.v1.Target;
-import java.util.Arrays;
-import java.util.Collection;
 import java.util.Comparator;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -13,7 +12,7 @@ import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
-/** Draws targets by their shares, avoids failing ones, and limits retries. Thread-safe. */
+/** Draws targets by their shares, avoids failing and slow ones, and limits retries. Thread-safe. */
 final class Balancer {
   private static final long MIN_AVOID_MS = 1_000;
   private static final long MAX_AVOID_MS = 30_000;
@@ -22,7 +21,14 @@ final class Balancer {
   private static final int INITIAL_BUDGET = 10 * CALLS_PER_RETRY;
   private static final int MAX_BUDGET = 100 * CALLS_PER_RETRY;
 
-  record Node(Target target, Destination destination, String authority, Health health) {}
+  record Node(
+      Target target, Destination destination, String authority, Health health, CallCost cost) {}
+
+  /** Only targets on one side replace each other, so that routes and zones keep their shares. */
+  private record Side(int group, int priority, boolean isNear) {}
+
+  /** The targets on the side of one target, and its place among them. */
+  private record Peers(Shares shares, int place) {}
 
   /** The record of one incarnation at one address, which outlives answers. */
   static final class Health {
@@ -42,13 +48,18 @@ final class Balancer {
 
   private final LongSupplier clock;
   private final DoubleSupplier random;
+  private final String zone;
+  private final boolean passOverSlow;
+  private final Map<Node, Peers> peers = new IdentityHashMap<>();
   private Map<String, Node> nodes = Map.of();
   private Map<Integer, List<Node>> groups = Map.of();
   private Shares called = new Shares(List.of());
   private long outcomes;
   private int budget = INITIAL_BUDGET;
 
-  Balancer(LongSupplier clock, DoubleSupplier random) {
+  Balancer(LongSupplier clock, DoubleSupplier random, String zone, boolean passOverSlow) {
+    this.zone = zone;
+    this.passOverSlow = passOverSlow;
     this.clock = clock;
     this.random = random;
   }
@@ -60,15 +71,22 @@ final class Balancer {
       var destination = Destination.of(target);
       String authority = destination.authority();
       Node known = former.get(authority);
-      boolean fresh =
-          known == null
-              || known.health.errors > 0
-                  && known.target.getIncarnation() != target.getIncarnation();
+      boolean same = known != null && known.target.getIncarnation() == target.getIncarnation();
+      Health health =
+          same || known != null && known.health.errors == 0 ? known.health : new Health();
       nodes.putIfAbsent(
-          authority, new Node(target, destination, authority, fresh ? new Health() : known.health));
+          authority,
+          new Node(target, destination, authority, health, same ? known.cost : new CallCost()));
     }
     groups = nodes.values().stream().collect(Collectors.groupingBy(node -> node.target.getGroup()));
     called = new Shares(nodes.values());
+    peers.clear();
+    for (var side : nodes.values().stream().collect(Collectors.groupingBy(this::sideOf)).values()) {
+      var shares = new Shares(side);
+      for (int i = 0; i < side.size(); i++) {
+        peers.put(side.get(i), new Peers(shares, i));
+      }
+    }
   }
 
   synchronized List<Node> nodes() {
@@ -77,13 +95,11 @@ final class Balancer {
 
   /** Returns null if no target is usable. The share of an unusable one stays in its group. */
   synchronized Node pick(Predicate<Node> usable) {
-    Node drawn = called.draw(random);
-    if (drawn == null
-        || usable.test(drawn)
-            && (!isFailing(drawn) || !avoided(groupOf(drawn)).contains(drawn.health))) {
-      return drawn;
+    Node first = called.draw(random);
+    if (first != null && (!usable.test(first) || isAvoided(first))) {
+      first = new Shares(alternatives(first, usable)).draw(random);
     }
-    return new Shares(alternatives(drawn, usable)).draw(random);
+    return first != null && passOverSlow ? orFasterPeer(first, usable) : first;
   }
 
   /** Returns a usable target of the same group and priority that is not failing, or null. */
@@ -106,12 +122,12 @@ final class Balancer {
     Predicate<Node> untried = node -> !tried.contains(node.authority);
     // A restored cluster may list many dead instances, so prefer those that are known to work.
     List<Node> left =
-        called.nodes.stream()
+        called.nodes().stream()
             .filter(untried)
             .filter(node -> KeptTargets.isKept(node.target))
             .toList();
     if (left.isEmpty() || KeptTargets.isKept(failed.target)) {
-      left = new Shares(alternatives(failed, untried)).nodes;
+      left = new Shares(alternatives(failed, untried)).nodes();
     }
     left = preferring(left, node -> node.health.errors == 0);
     Node next = new Shares(preferring(left, node -> node.health.lastSuccess > 0)).draw(random);
@@ -163,6 +179,45 @@ final class Balancer {
       health.avoidedAt = clock.getAsLong();
       health.firstError = outcomes;
     }
+  }
+
+  /** Makes an attempt count for the cost of its target, until {@link #sample}. */
+  synchronized CallCost.Call await(Node node) {
+    return node.cost.begin(clock.getAsLong());
+  }
+
+  synchronized void sample(Node node, CallCost.Call call, boolean failed) {
+    node.cost.end(call, clock.getAsLong(), failed);
+  }
+
+  private Node orFasterPeer(Node first, Predicate<Node> usable) {
+    Peers own = peers.get(first);
+    Shares side = own.shares;
+    Node second = side.drawExcept(own.place, random);
+    if (second != null && (!usable.test(second) || isFailing(second))) {
+      second =
+          new Shares(
+                  side.nodes().stream()
+                      .filter(node -> node != first && usable.test(node) && !isFailing(node))
+                      .toList())
+              .draw(random);
+    }
+    return second != null
+            && first.cost.yieldsTo(
+                second.cost, clock.getAsLong(), side.relative(first), side.relative(second))
+        ? second
+        : first;
+  }
+
+  private Side sideOf(Node node) {
+    return new Side(
+        node.target.getGroup(),
+        node.target.getPriority(),
+        !zone.isEmpty() && zone.equals(node.destination.zone()));
+  }
+
+  private boolean isAvoided(Node node) {
+    return isFailing(node) && avoided(groupOf(node)).contains(node.health);
   }
 
   /** If no other target succeeds, the requests or a shared dependency are at fault. */
@@ -217,31 +272,5 @@ final class Balancer {
   private static List<Node> preferring(List<Node> all, Predicate<Node> preferred) {
     List<Node> some = all.stream().filter(preferred).toList();
     return some.isEmpty() ? all : some;
-  }
-
-  /** The targets with the lowest priority number, and the running sums of their shares. */
-  private static final class Shares {
-    private final List<Node> nodes;
-    private final long[] sums;
-
-    Shares(Collection<Node> all) {
-      int lowest = all.stream().mapToInt(node -> node.target.getPriority()).min().orElse(0);
-      nodes = all.stream().filter(node -> node.target.getPriority() == lowest).toList();
-      sums = new long[nodes.size()];
-      long sum = 0;
-      for (int i = 0; i < sums.length; i++) {
-        sum += Math.max(1, nodes.get(i).target.getShare());
-        sums[i] = sum;
-      }
-    }
-
-    Node draw(DoubleSupplier random) {
-      if (sums.length == 0) {
-        return null;
-      }
-      int index =
-          Arrays.binarySearch(sums, 1 + (long) (random.getAsDouble() * sums[sums.length - 1]));
-      return nodes.get(index < 0 ? -index - 1 : index);
-    }
   }
 }

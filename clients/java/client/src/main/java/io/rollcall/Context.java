@@ -8,7 +8,8 @@ record Context(
     String namespace,
     String zone,
     String id,
-    long timeoutMs) {
+    long timeoutMs,
+    boolean passOverSlow) {
   /** Without a first response by then, a member without a leader may respond. */
   static final long STALE_AFTER_MS = 2_000;
 

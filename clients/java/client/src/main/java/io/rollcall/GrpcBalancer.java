@@ -4,6 +4,7 @@ import io.grpc.ClientStreamTracer;
 import io.grpc.ConnectivityState;
 import io.grpc.LoadBalancer;
 import io.grpc.Metadata;
+import io.grpc.MethodDescriptor.MethodType;
 import io.grpc.Status;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -163,28 +164,41 @@ final class GrpcBalancer extends LoadBalancer {
       }
       return subchannel == null
           ? PickResult.withNoResult()
-          : PickResult.withSubchannel(subchannel, new Reporting(node));
+          : PickResult.withSubchannel(
+              subchannel, new Reporting(node, args.getMethodDescriptor().getType()));
     }
   }
 
   private final class Reporting extends ClientStreamTracer.Factory {
     private final Balancer.Node node;
+    private final MethodType type;
 
-    Reporting(Balancer.Node node) {
+    Reporting(Balancer.Node node, MethodType type) {
       this.node = node;
+      this.type = type;
     }
 
     @Override
     public ClientStreamTracer newClientStreamTracer(
         ClientStreamTracer.StreamInfo info, Metadata headers) {
+      // If the caller streams, it decides when the response begins.
       var pick =
-          new Pick(resolver, node, null, GrpcParentSpan.of(info.getCallOptions(), resolvers));
+          new Pick(
+              resolver,
+              node,
+              null,
+              GrpcParentSpan.of(info.getCallOptions(), resolvers),
+              type.clientSendsOneMessage());
       return new ClientStreamTracer() {
         private volatile boolean responded;
 
         @Override
         public void inboundHeaders() {
           responded = true;
+          // The status of a unary call follows at once, and may be an error.
+          if (type == MethodType.SERVER_STREAMING) {
+            pick.endWait(false);
+          }
         }
 
         @Override
@@ -203,6 +217,7 @@ final class GrpcBalancer extends LoadBalancer {
                 case UNKNOWN, INTERNAL, DATA_LOSS, RESOURCE_EXHAUSTED -> Outcome.ERROR;
                 default -> Outcome.SUCCESS;
               };
+          pick.endWait(outcome != Outcome.SUCCESS || code == Status.Code.CANCELLED);
           pick.done(
               outcome,
               outcome == Outcome.SUCCESS

@@ -7,6 +7,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 
 /** The instance for one attempt of a call. Report the end of the attempt with {@link #done}. */
@@ -27,7 +28,19 @@ public final class Pick {
   /** Negative unless the attempt counts as a success. */
   private final AtomicLong successMicros = new AtomicLong(-1);
 
+  /** Null once the latency is known, or if it would say nothing about the instance. */
+  private final AtomicReference<CallCost.Call> waiting;
+
   Pick(Resolver resolver, Balancer.Node node, Pick previous, CallTracer.Span parent) {
+    this(resolver, node, previous, parent, true);
+  }
+
+  Pick(
+      Resolver resolver,
+      Balancer.Node node,
+      Pick previous,
+      CallTracer.Span parent,
+      boolean isTimed) {
     this.resolver = resolver;
     this.node = node;
     this.previous = previous;
@@ -35,6 +48,7 @@ public final class Pick {
     this.span =
         parent == null ? null : Spans.startAttempt(parent, resolver.service(), node.destination());
     this.ticket = resolver.balancer().started(node, previous == null);
+    this.waiting = new AtomicReference<>(isTimed ? resolver.balancer().await(node) : null);
   }
 
   /** Returns whether an HTTP request may be retried after it was sent. */
@@ -47,7 +61,10 @@ public final class Pick {
     return node.destination();
   }
 
-  /** Reports the outcome to the balancer and to the map. Only the first report counts. */
+  /**
+   * Reports the outcome to the balancer and to the map. Only the first report counts. The time
+   * until then is the instance's latency, so report when the response begins.
+   */
   public void done(Outcome outcome) {
     done(Objects.requireNonNull(outcome, "outcome"), false);
   }
@@ -60,6 +77,7 @@ public final class Pick {
    */
   public Outcome doneWithHttpStatus(int status) {
     var outcome = Outcome.ofHttpStatus(status);
+    endWait(outcome != Outcome.SUCCESS || status == 429);
     done(outcome, status / 100 == 4);
     return outcome;
   }
@@ -68,6 +86,7 @@ public final class Pick {
   void done(Outcome outcome, boolean rejected) {
     if (!done.getAndSet(true)) {
       long micros = (System.nanoTime() - startNanos) / 1_000;
+      endWait(outcome != Outcome.SUCCESS);
       resolver.ended(node, ticket, outcome, rejected, micros);
       if (outcome == Outcome.SUCCESS) {
         successMicros.set(micros);
@@ -105,6 +124,14 @@ public final class Pick {
    */
   public Optional<Pick> retryAfterConnectTimeout() {
     return next(previous == null || !previous.node.authority().equals(node.authority()));
+  }
+
+  /** Takes the latency, which for a stream is known before the outcome. */
+  void endWait(boolean failed) {
+    CallCost.Call call = waiting.getAndSet(null);
+    if (call != null) {
+      resolver.balancer().sample(node, call, failed);
+    }
   }
 
   CallTracer.Span parent() {

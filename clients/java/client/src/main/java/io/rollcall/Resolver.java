@@ -39,7 +39,12 @@ final class Resolver {
     this.reporter = reporter;
     request = query.toRequest(context);
     service = new CallReporter.Service(request.getQuery().getNamespace(), query.service());
-    balancer = new Balancer(loop::now, () -> ThreadLocalRandom.current().nextDouble());
+    balancer =
+        new Balancer(
+            loop::now,
+            () -> ThreadLocalRandom.current().nextDouble(),
+            context.zone(),
+            context.passOverSlow());
     var filter = request.getQuery().getFilter();
     kept =
         new KeptTargets(

@@ -408,6 +408,14 @@ public final class RollcallClient implements AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets whether an instance that is much slower than the others gets fewer calls. Default:
+     * ROLLCALL_PASS_OVER_SLOW, or true.
+     */
+    public Builder passOverSlow(boolean enabled) {
+      return set("PASS_OVER_SLOW", String.valueOf(enabled));
+    }
+
     /** Validates the options and creates the client, without waiting for a member. */
     public RollcallClient build() {
       ClassPath.check();
@@ -423,13 +431,27 @@ public final class RollcallClient implements AutoCloseable {
       String namespace = option("NAMESPACE").map(Checks::namespace).orElse("default");
       String service = option("SERVICE").map(Checks::service).orElse("");
       String id = option("ID").map(Checks::id).orElse("");
+      String passOverSlow = option("PASS_OVER_SLOW").orElse("true");
+      if (!passOverSlow.matches("true|false")) {
+        throw RollcallException.invalid(
+            "passOverSlow", "set ROLLCALL_PASS_OVER_SLOW to true or false");
+      }
       var credentials =
           new Credentials(
               text("CA"), text("CERTIFICATE"), text("KEY"), text("TOKEN"), text("TOKEN_FILE"));
       var cache = new Cache(loop, text("CACHE"), servers);
       var members = new Members(loop, credentials, servers, preferred);
       return new RollcallClient(
-          new Context(loop, members, cache, namespace, text("ZONE"), id, timeoutMs), service);
+          new Context(
+              loop,
+              members,
+              cache,
+              namespace,
+              text("ZONE"),
+              id,
+              timeoutMs,
+              passOverSlow.equals("true")),
+          service);
     }
 
     private Builder set(String name, String value) {

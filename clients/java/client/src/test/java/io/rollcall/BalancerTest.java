@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 
 class BalancerTest {
   private final AtomicLong now = new AtomicLong();
-  private final Balancer balancer = new Balancer(now::get, new Random(1)::nextDouble);
+  private final Balancer balancer = new Balancer(now::get, new Random(1)::nextDouble, "here", true);
 
   @Test
   void keepsTheShareOfAFailedTargetInItsGroup() {
@@ -72,6 +72,68 @@ class BalancerTest {
       retries += balancer.retry(failed, Set.of(failed.authority())) == null ? 0 : 1;
     }
     assertEquals(110, retries);
+  }
+
+  @Test
+  void givesTheCallsOfASlowTargetOnlyToItsPeers() {
+    Target.Builder[] targets = {
+      near(1).setShare(5_000),
+      near(2),
+      target(3).setShare(3_000),
+      near(4).setGroup(1),
+      near(5).setPriority(1)
+    };
+    update(targets);
+    assertPercentages(Map.of(1, 50, 2, 10, 3, 30, 4, 10));
+    measure(1_000, 10, 10, 10, 10);
+    update(targets);
+    assertPercentages(Map.of(1, 5, 2, 55, 3, 30, 4, 10));
+    targets[0].setIncarnation(2);
+    update(targets);
+    assertPercentages(Map.of(1, 50, 2, 10, 3, 30, 4, 10));
+  }
+
+  @Test
+  void drawsTheSecondByShareAmongWorkingPeers() {
+    update(target(1), target(2).setShare(6_000), target(3).setShare(3_000));
+    measure(10, 1_000, 10);
+    assertPercentages(Map.of(1, 23, 2, 6, 3, 70));
+    end(3, Outcome.UNAVAILABLE);
+    assertPercentages(Map.of(1, 91, 2, 9));
+  }
+
+  @Test
+  void starvesNoTargetForPicksWithoutAnOutcome() {
+    update(target(1), target(2));
+    measure(10, 10);
+    var first = balancer.nodes().get(0);
+    IntStream.range(0, 1_000).forEach(i -> balancer.await(first));
+    assertEquals(10 * 101, first.cost().at(now.get(), 1));
+    assertPercentages(Map.of(1, 5, 2, 95));
+    measure(10, 10);
+    assertPercentages(Map.of(1, 50, 2, 50));
+  }
+
+  private static Target.Builder near(int port) {
+    var target = target(port);
+    target.getEndpointBuilder().setZone("here");
+    return target;
+  }
+
+  /** Makes one call of this duration to each target. */
+  private void measure(long... millis) {
+    for (int i = 0; i < millis.length; i++) {
+      var node = balancer.nodes().get(i);
+      var call = balancer.await(node);
+      now.addAndGet(millis[i]);
+      balancer.sample(node, call, false);
+    }
+  }
+
+  private void assertPercentages(Map<Integer, Integer> expected) {
+    var counts = sample();
+    assertEquals(expected.keySet(), counts.keySet());
+    expected.forEach((port, percent) -> assertEquals(10 * percent, counts.get(port), 40));
   }
 
   private void update(Target.Builder... targets) {

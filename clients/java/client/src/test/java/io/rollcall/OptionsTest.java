@@ -42,6 +42,7 @@ class OptionsTest extends ClientFixture {
     "NAMESPACE,Prod,namespace",
     "SERVICE,a b,service",
     "ID,a/b,id",
+    "PASS_OVER_SLOW,off,passOverSlow",
     "TOKEN,a b,token",
     "TOKEN_FILE,missing,tokenFile",
     "CA,missing,ca",

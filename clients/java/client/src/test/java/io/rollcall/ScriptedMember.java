@@ -91,6 +91,24 @@ public final class ScriptedMember implements AutoCloseable {
     return new RollcallClient.Builder(Map.of()).servers(address).build(new ManualLoop());
   }
 
+  /** Picks until it gets the port, and reports no outcome. */
+  public static Pick pickOf(Supplier<Pick> picks, int port) {
+    return Stream.generate(picks)
+        .limit(10_000)
+        .filter(pick -> pick.destination().port() == port)
+        .findFirst()
+        .orElseThrow();
+  }
+
+  /** Returns the port's percentage of many picks, with a standard deviation of at most 0.5. */
+  public static double percentOf(Supplier<Pick> picks, int port) {
+    return Stream.generate(picks)
+            .limit(10_000)
+            .filter(pick -> pick.destination().port() == port)
+            .count()
+        / 100.0;
+  }
+
   public static Target.Builder target(int port) {
     return Target.newBuilder()
         .setShare(1_000)

@@ -36,6 +36,8 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param instance what the application registers
  * @param services narrows the instances to call, by service name
  * @param consulPrefixes true imports with the prefixes and precedence of Spring Cloud Consul
+ * @param passOverSlow false gives an instance its full share even if it is much slower than the
+ *     others
  */
 @ConfigurationProperties(prefix = "rollcall", ignoreUnknownFields = false)
 public record RollcallProperties(
@@ -56,10 +58,53 @@ public record RollcallProperties(
     Duration timeout,
     @DefaultValue OwnInstance instance,
     @DefaultValue Map<String, Selection> services,
-    @DefaultValue("false") boolean consulPrefixes) {
+    @DefaultValue("false") boolean consulPrefixes,
+    Boolean passOverSlow) {
 
   @ConstructorBinding
   public RollcallProperties {}
+
+  /** Leaves passOverSlow unset. */
+  public RollcallProperties(
+      boolean enabled,
+      boolean register,
+      List<String> servers,
+      List<String> preferredServers,
+      String namespace,
+      String zone,
+      String service,
+      String id,
+      String cache,
+      String ca,
+      String certificate,
+      String key,
+      String token,
+      String tokenFile,
+      Duration timeout,
+      OwnInstance instance,
+      Map<String, Selection> services,
+      boolean consulPrefixes) {
+    this(
+        enabled,
+        register,
+        servers,
+        preferredServers,
+        namespace,
+        zone,
+        service,
+        id,
+        cache,
+        ca,
+        certificate,
+        key,
+        token,
+        tokenFile,
+        timeout,
+        instance,
+        services,
+        consulPrefixes,
+        null);
+  }
 
   /** Uses the default prefixes. */
   public RollcallProperties(
@@ -180,7 +225,7 @@ public record RollcallProperties(
         : binder.bind("spring.application.name", String.class).orElse("").toLowerCase(Locale.ROOT);
   }
 
-  /** The options that decide which cluster and data a client uses. */
+  /** The options that a client cannot change once it exists. */
   List<Object> connection() {
     return Arrays.asList(
         servers,
@@ -193,7 +238,8 @@ public record RollcallProperties(
         key,
         token,
         tokenFile,
-        timeout);
+        timeout,
+        passOverSlow);
   }
 
   RollcallClient newClient(String serviceName) {
@@ -210,6 +256,7 @@ public record RollcallProperties(
     ifSet(token, builder::token);
     ifSet(tokenFile, path -> builder.tokenFile(Path.of(path)));
     ifSet(timeout, builder::timeout);
+    ifSet(passOverSlow, builder::passOverSlow);
     return builder.build();
   }
 

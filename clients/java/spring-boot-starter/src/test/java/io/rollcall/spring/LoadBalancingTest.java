@@ -22,6 +22,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -136,6 +138,27 @@ class LoadBalancingTest extends StarterFixture {
         List.of("staging", "blue"), List.of(query.getNamespace(), query.getFilter().getTags(0)));
     assertEquals(List.of("503 /a"), member.arrivals());
     assertEquals("body 200", template.getForObject("http://web/a", String.class));
+  }
+
+  @Test
+  void keepsTheShareOfASlowInstanceIfAPropertySaysSo() {
+    context = application("rollcall.pass-over-slow=false").run();
+    var discovery = context.getBean(RollcallDiscoveryClient.class);
+    discovery.pickAsync("web", false);
+    member.resolve(target(81), target(82));
+    Supplier<Pick> picks = () -> discovery.pick("web", false);
+    Pick slow = ScriptedMember.pickOf(picks, 81);
+    LockSupport.parkNanos(300_000_000);
+    slow.done(Outcome.SUCCESS);
+    Supplier<Pick> fast =
+        () -> {
+          Pick pick = picks.get();
+          if (pick.destination().port() == 82) {
+            pick.done(Outcome.SUCCESS);
+          }
+          return pick;
+        };
+    assertEquals(50, ScriptedMember.percentOf(fast, 81), 4);
   }
 
   @Test
