@@ -61,7 +61,7 @@ export function serviceHealth(
 }
 
 export interface PlaceHealth extends HealthCounts {
-  /** Instances whose lease has expired, and that were not replaced. */
+  /** Instances that have expired or crashed, and that were not replaced. */
   readonly lost: number;
   /** Those that are confined to this place. */
   readonly problems: readonly Problem[];

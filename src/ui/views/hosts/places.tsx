@@ -47,6 +47,6 @@ export const placeColumns: readonly Column<PlaceHealth>[] = [
     cell: (each) => <HealthBar {...each} registered={each.registered + each.lost} failing={each.failing + each.lost} />,
   },
   countColumn('Failing', 'failing', 'bad'),
-  countColumn('Expired', 'lost', 'bad'),
+  countColumn('Lost', 'lost', 'bad'),
   { isOptional: true, ...countColumn('Drained', 'drained') },
 ];
