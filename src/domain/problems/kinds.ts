@@ -32,6 +32,7 @@ const [critical, warning, notice] = [kind('critical'), kind('warning'), kind('no
 const repeated = 90;
 const recently = `within ${formatAge(t.recentMs)}`;
 const explain = 'see `rollcall explain SERVICE`';
+const findCause = `${explain}, what has changed: \`rollcall history SERVICE\`, and what it depends on: \`rollcall map SERVICE\``;
 const drain = 'repair the instance, or take its calls away: `rollcall drain SERVICE --id ID`';
 const freeMemory = 'remove instances or keys, or raise limits.memoryBytes or the limit of the container';
 const tooManyErrors = `at least ${t.errors} calls and ${t.errorPercent} % in a minute`;
@@ -319,7 +320,7 @@ const calls = {
   'calls-fail': warning(
     10,
     `A service or version fails ${tooManyErrors}. Critical from ${t.criticalErrorPercent} % on.`,
-    `${explain}, and what it depends on: \`rollcall map SERVICE\``,
+    findCause,
   ),
   'calls-rejected': warning(
     10,
@@ -329,7 +330,7 @@ const calls = {
   'calls-slow': warning(
     20,
     `A version takes ${slower}, than the others; or a service than it usually does. Instances in their first minute do not count. A service that usually takes over ${formatAge(t.slowMs)} is a notice.`,
-    `${explain}, and what it depends on: \`rollcall map SERVICE\``,
+    findCause,
   ),
   'instances-fail-calls': warning(
     10,

@@ -1,3 +1,4 @@
+import { formatAge } from '../../base/text/duration.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { drainTableName, hostDrains } from '../../core/state-machine/tables/drain-table.ts';
@@ -76,7 +77,7 @@ export class ServiceScan {
       if (open.size < problemLimits.collectedMax && (own?.isUnsettled || found.length > 0)) open.add(target);
       if (tally !== undefined && !found.some(({ kind }) => kind === 'service-down' || kind === 'mass-expiry')) {
         const called = this.#called(target, tally, openKeys, nowMs);
-        found.push(...callFindings(called));
+        found.push(...callFindings(called).map((each) => withRemoval(each, removals.get(target)?.[0]?.atMs, nowMs)));
         const explained = new Set(found.map(({ instance }) => instance));
         found.push(...(yield* idleFindings(state, called)).filter(({ instance }) => !explained.has(instance)));
       }
@@ -124,6 +125,13 @@ function callKeyOf({ endedMs, instance, kind, target, version }: Finding): strin
   if (endedMs > 0) return [];
   if (kind === 'calls-rejected') return [`rejects ${target} ${version}`];
   return kind === 'instances-fail-calls' || kind === 'calls-fail' ? [`fails ${target} ${instance}`] : [];
+}
+
+/** A service that has just lost capacity may only be overloaded. */
+function withRemoval(found: Finding, removedMs: number | undefined, nowMs: number): Finding {
+  if (removedMs === undefined || found.instance !== '' || found.version !== '') return found;
+  const age = formatAge(Math.max(0, nowMs - removedMs));
+  return { ...found, evidence: `${found.evidence}; the last deregistration was ${age} ago` };
 }
 
 function isEmpty(state: Registry, target: string): boolean {

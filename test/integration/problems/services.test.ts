@@ -187,6 +187,14 @@ it('blames a version, or the whole service', async () => {
   expect(open().sort()).toEqual(['calls-fail: web fails 10% of its calls', 'calls-slow: web has become slow']);
 });
 
+it('says that a failing service has just been scaled down', async () => {
+  const { call, list, pass, register } = await monitoredCluster();
+  await register('web-1 web-2');
+  await call('Deregister', { key: { service: 'web', id: 'web-2' } });
+  await pass(20, { 'web-1': { errors: 10 } });
+  expect(list().problems).toMatchObject([{ evidence: expect.stringMatching(/the last deregistration was \d+s ago$/) }]);
+});
+
 it('gives a new version a minute to become quick', async () => {
   const { list, pass, register, skipHours } = await monitoredCluster();
   await register('web-1');

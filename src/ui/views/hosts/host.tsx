@@ -89,8 +89,8 @@ function HostProblems({ host }: { readonly host: string }) {
       <ListGaps report={report} />
       {lost && (
         <p class="note bad">
-          {counted(lost.instances, 'instance')} on this host expired or crashed <Time ms={Number(lost.sinceMs)} />, without a
-          replacement.
+          {counted(lost.instances, 'instance')} on this host expired or crashed <Time ms={Number(lost.sinceMs)} />,
+          without a replacement.
         </p>
       )}
       <ProblemCard problems={problems} />
