@@ -35,11 +35,14 @@ export function recentColumns<Row>(figuresOf: (row: Row) => RecentFigures | unde
     errors: column('Errors', errorRatio, (each) => (
       <span class={`figure ${errorTone({ errorRatio: errorRatio(each) })}`}>{formatRecentFigures(each).errors}</span>
     )),
-    median: column(
-      'Median',
-      ({ medianUs }) => medianUs,
-      (each) => formatRecentFigures(each).median,
-    ),
+    median: {
+      isOptional: true,
+      ...column(
+        'Median',
+        ({ medianUs }) => medianUs,
+        (each) => formatRecentFigures(each).median,
+      ),
+    },
     p99: column(
       'p99',
       ({ p99Us }) => p99Us,

@@ -123,7 +123,7 @@ function columnsOf(versions: readonly string[], total: Figures | undefined, isRo
     },
     ...figureColumns.map((each) => (each.title === 'Latency' ? { ...each, title: 'Mean', isOptional: true } : each)),
     // Percentiles do not follow the chosen time range.
-    { ...median, title: 'Median (1m)', isOptional: true },
+    { ...median, title: 'Median (1m)' },
     { ...p99, title: 'p99 (1m)' },
   ];
 }
