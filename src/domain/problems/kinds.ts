@@ -329,7 +329,7 @@ const calls = {
   ),
   'calls-slow': warning(
     20,
-    `A version takes ${slower}, than the others; or a service than it usually does. Instances in their first minute do not count. A service that usually takes over ${formatAge(t.slowMs)} is a notice.`,
+    `A version takes ${slower}, than the others; or a service than it usually does. A new version has a minute to warm up. A service that usually takes over ${formatAge(t.slowMs)} is a notice.`,
     findCause,
   ),
   'instances-fail-calls': warning(

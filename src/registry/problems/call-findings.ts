@@ -150,18 +150,20 @@ function* slowFindings(service: CalledService, working: readonly VersionTally[])
   const { tally, target, usualUs } = service;
   if ((percentileUs(tally.latency, 100) ?? 0) < t.slowerByMs * 1_000) return;
   const versions: (CallTally & { readonly version: string })[] = [];
+  const warming = new Set<string>();
   for (const all of working) {
     const slow = slowAmong(all.instances, 'at its peers');
     if (withPeers(service, [...slow.keys()], all.instances).length === 0) slow.clear();
     for (const [{ id }, evidence] of slow)
       if (isSettled(service, id)) yield* ofInstance('instances-slow', service, id, { evidence });
-    const usual = all.instances.filter((each) => !slow.has(each) && !isNew(service, each.id));
-    const rest = usual.length === all.instances.length ? all : usual.reduce(mergeTallies, noTally);
+    const rest = slow.size === 0 ? all : all.instances.filter((each) => !slow.has(each)).reduce(mergeTallies, noTally);
     versions.push({ version: all.version, ...rest });
+    if (all.instances.length > 0 && all.instances.every(({ id }) => isNew(service, id))) warming.add(all.version);
   }
   const slow = slowAmong(versions, 'in the other versions');
   const name = shortName(target);
   for (const [{ version }, evidence] of slow) {
+    if (warming.has(version)) continue;
     const who = version === '' ? `${name} without a version` : `version ${version} of ${name}`;
     yield finding('calls-slow', { target, version, evidence, title: `${who} is slow` });
   }
@@ -251,7 +253,6 @@ function isSettled({ nowMs, viewOf }: CalledService, id: string): boolean {
   return view !== undefined && nowMs - metaOf(view).createTimeMs >= t.settledMs;
 }
 
-/** It may be warming up, which makes neither its version nor its service slow. */
 function isNew(service: CalledService, id: string): boolean {
   return service.viewOf(id) !== undefined && !isSettled(service, id);
 }
