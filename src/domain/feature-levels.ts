@@ -106,6 +106,10 @@ export const featureLevels = {
   'recent-calls': 10,
   /** The leader collects each member's facts, and sends them the list of problems. */
   problems: 10,
+  /** Adds the policies for warm-up and zones, and warm-up marks on instances. */
+  'balancing-policies': 10,
+  /** A route may have a guard, and may be set conditionally. */
+  'route-guard': 10,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -26,6 +26,7 @@ export const methods = {
   undrain: '/rollcall.v1.Traffic/Undrain',
   setPolicy: '/rollcall.v1.Traffic/SetPolicy',
   listPolicies: '/rollcall.v1.Traffic/ListPolicies',
+  getRollout: '/rollcall.v1.Traffic/GetRollout',
   setRemote: '/rollcall.v1.Traffic/SetRemote',
   listRemotes: '/rollcall.v1.Traffic/ListRemotes',
   listWatchers: '/rollcall.v1.Traffic/ListWatchers',

@@ -5,7 +5,9 @@ export const CheckKind = ['CHECK_KIND_UNSPECIFIED', 'CHECK_KIND_TCP', 'CHECK_KIN
 export const Consistency = ['CONSISTENCY_LINEARIZABLE', 'CONSISTENCY_STALE'] as const;
 export const SessionRegisterMode = ['SESSION_REGISTER_MODE_START', 'SESSION_REGISTER_MODE_RESTORE'] as const;
 export const MetadataOperator = ['METADATA_OPERATOR_UNSPECIFIED', 'METADATA_OPERATOR_EQUALS', 'METADATA_OPERATOR_IN', 'METADATA_OPERATOR_EXISTS'] as const;
+export const GuardState = ['GUARD_STATE_UNSPECIFIED', 'GUARD_STATE_WATCHING', 'GUARD_STATE_ROLLED_BACK', 'GUARD_STATE_PROMOTED'] as const;
 export const FailOpenMode = ['FAIL_OPEN_MODE_UNSPECIFIED', 'FAIL_OPEN_MODE_OFF', 'FAIL_OPEN_MODE_CHECKS', 'FAIL_OPEN_MODE_FULL'] as const;
+export const ZoneMode = ['ZONE_MODE_UNSPECIFIED', 'ZONE_MODE_BALANCED', 'ZONE_MODE_OFF'] as const;
 export const Verb = ['VERB_UNSPECIFIED', 'VERB_READ', 'VERB_REGISTER', 'VERB_CONFIGURE', 'VERB_OPERATE', 'VERB_ADMIN'] as const;
 export const Enforcement = ['ENFORCEMENT_UNSPECIFIED', 'ENFORCEMENT_OFF', 'ENFORCEMENT_TRIAL', 'ENFORCEMENT_ON'] as const;
 
@@ -20,6 +22,7 @@ export interface CountsMax {
   readonly InstanceFilter: { readonly tags: number; readonly metadata: number; readonly zones: number; readonly regions: number; readonly statuses: number; readonly ids: number; readonly addresses: number; readonly ports: number; readonly protocols: number; readonly except: number };
   readonly RestoreInstancesRequest: { readonly removals: number };
   readonly FollowOpen: { readonly prefer: number };
+  readonly Guard: { readonly reporters: number; readonly steps: number; readonly former: number };
   readonly Route: { readonly shares: number };
   readonly ServiceTls: { readonly names: number };
   readonly Fallback: { readonly clusters: number };
@@ -508,11 +511,27 @@ export function requestTables(max: CountsMax) {
       percent: { number: 2, type: 'uint32' },
     },
   } as const;
+  const Guard = {
+    name: 'Guard',
+    fields: {
+      version: { number: 1, type: 'string' },
+      reporters: { number: 2, type: 'strings', countMax: max.Guard.reporters },
+      steps: { number: 3, type: 'uint32s', countMax: max.Guard.steps },
+      step_time_ms: { number: 4, type: 'uint64' },
+      min_calls: { number: 5, type: 'uint32' },
+      state: { number: 6, type: 'enum', names: GuardState },
+      former: { number: 7, type: 'messages', table: VersionShare, countMax: max.Guard.former },
+      start_time_ms: { number: 8, type: 'uint64' },
+      evidence: { number: 9, type: 'string' },
+    },
+  } as const;
   const Route = {
     name: 'Route',
     fields: {
       shares: { number: 1, type: 'messages', table: VersionShare, countMax: max.Route.shares },
       review_after_ms: { number: 2, type: 'uint64' },
+      guard: { number: 3, type: 'message', table: Guard },
+      if_revision: { number: 4, type: 'uint64', present: 'explicit' },
     },
   } as const;
   const ServiceTls = {
@@ -536,6 +555,18 @@ export function requestTables(max: CountsMax) {
       mode: { number: 1, type: 'enum', names: FailOpenMode },
     },
   } as const;
+  const WarmUp = {
+    name: 'WarmUp',
+    fields: {
+      duration_ms: { number: 1, type: 'uint64' },
+    },
+  } as const;
+  const Zones = {
+    name: 'Zones',
+    fields: {
+      mode: { number: 1, type: 'enum', names: ZoneMode },
+    },
+  } as const;
   const SetPolicyRequest = {
     name: 'SetPolicyRequest',
     fields: {
@@ -546,6 +577,8 @@ export function requestTables(max: CountsMax) {
       tls: { number: 5, type: 'message', table: ServiceTls },
       fallback: { number: 6, type: 'message', table: Fallback },
       fail_open: { number: 7, type: 'message', table: FailOpen },
+      warm_up: { number: 8, type: 'message', table: WarmUp },
+      zones: { number: 9, type: 'message', table: Zones },
     },
   } as const;
   const ListPoliciesRequest = {
@@ -556,6 +589,13 @@ export function requestTables(max: CountsMax) {
       history: { number: 3, type: 'bool' },
       consistency: { number: 4, type: 'enum', names: Consistency },
       min_revision: { number: 5, type: 'uint64' },
+    },
+  } as const;
+  const GetRolloutRequest = {
+    name: 'GetRolloutRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
     },
   } as const;
   const SetRemoteRequest = {
@@ -987,12 +1027,16 @@ export function requestTables(max: CountsMax) {
     DrainRequest,
     UndrainRequest,
     VersionShare,
+    Guard,
     Route,
     ServiceTls,
     Fallback,
     FailOpen,
+    WarmUp,
+    Zones,
     SetPolicyRequest,
     ListPoliciesRequest,
+    GetRolloutRequest,
     SetRemoteRequest,
     ListRemotesRequest,
     ListWatchersRequest,

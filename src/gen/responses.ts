@@ -302,11 +302,13 @@ export function writeUndrainResponse(writer: WireWriter, message: UndrainRespons
 export interface SetPolicyResponse {
   readonly header: ResponseHeader | undefined;
   readonly existed: boolean;
+  readonly endedGuard: string;
 }
 
 export function writeSetPolicyResponse(writer: WireWriter, message: SetPolicyResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   writer.bool(2, message.existed);
+  writer.string(3, message.endedGuard);
 }
 
 export interface ListPoliciesResponse {
@@ -317,6 +319,18 @@ export interface ListPoliciesResponse {
 export function writeListPoliciesResponse(writer: WireWriter, message: ListPoliciesResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.policies) { writeTrafficPolicy(writer.beginMessage(2), item); writer.endMessage(); }
+}
+
+export interface GetRolloutResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly policy: TrafficPolicy | undefined;
+  readonly progress: RolloutProgress | undefined;
+}
+
+export function writeGetRolloutResponse(writer: WireWriter, message: GetRolloutResponse): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  if (message.policy !== undefined) { writeTrafficPolicy(writer.beginMessage(2), message.policy); writer.endMessage(); }
+  if (message.progress !== undefined) { writeRolloutProgress(writer.beginMessage(3), message.progress); writer.endMessage(); }
 }
 
 export interface SetRemoteResponse {
@@ -1067,6 +1081,8 @@ export interface TrafficPolicy {
   readonly tls: ServiceTls | undefined;
   readonly fallback: Fallback | undefined;
   readonly failOpen: FailOpen | undefined;
+  readonly warmUp: WarmUp | undefined;
+  readonly zones: Zones | undefined;
   readonly identity: string;
   readonly timeMs: number;
   readonly revision: number;
@@ -1080,9 +1096,35 @@ export function writeTrafficPolicy(writer: WireWriter, message: TrafficPolicy): 
   if (message.tls !== undefined) { writeServiceTls(writer.beginMessage(5), message.tls); writer.endMessage(); }
   if (message.fallback !== undefined) { writeFallback(writer.beginMessage(6), message.fallback); writer.endMessage(); }
   if (message.failOpen !== undefined) { writeFailOpen(writer.beginMessage(7), message.failOpen); writer.endMessage(); }
+  if (message.warmUp !== undefined) { writeWarmUp(writer.beginMessage(8), message.warmUp); writer.endMessage(); }
+  if (message.zones !== undefined) { writeZones(writer.beginMessage(9), message.zones); writer.endMessage(); }
   writer.string(10, message.identity);
   writer.uint(11, Math.ceil(message.timeMs));
   writer.uint(12, message.revision);
+}
+
+export interface RolloutProgress {
+  readonly verdict: RolloutVerdict;
+  readonly detail: string;
+  readonly stepMs: number;
+  readonly stepCalls: number;
+  readonly canary: ComparedCalls | undefined;
+  readonly others: ComparedCalls | undefined;
+  readonly slowUs: number;
+  readonly revealedErrors: number;
+  readonly reporters: readonly string[];
+}
+
+export function writeRolloutProgress(writer: WireWriter, message: RolloutProgress): void {
+  writer.uint(1, numberOfRolloutVerdict(message.verdict));
+  writer.string(2, message.detail);
+  writer.uint(3, Math.ceil(message.stepMs));
+  writer.uint(4, message.stepCalls);
+  if (message.canary !== undefined) { writeComparedCalls(writer.beginMessage(5), message.canary); writer.endMessage(); }
+  if (message.others !== undefined) { writeComparedCalls(writer.beginMessage(6), message.others); writer.endMessage(); }
+  writer.uint(7, message.slowUs);
+  writer.uint(8, message.revealedErrors);
+  for (const item of message.reporters) writer.stringPresent(9, item);
 }
 
 export interface RemoteReport {
@@ -1774,11 +1816,15 @@ export function writeMissingInstance(writer: WireWriter, message: MissingInstanc
 export interface Route {
   readonly shares: readonly VersionShare[];
   readonly reviewAfterMs: number;
+  readonly guard: Guard | undefined;
+  readonly ifRevision: number | undefined;
 }
 
 export function writeRoute(writer: WireWriter, message: Route): void {
   for (const item of message.shares) { writeVersionShare(writer.beginMessage(1), item); writer.endMessage(); }
   writer.uint(2, Math.ceil(message.reviewAfterMs));
+  if (message.guard !== undefined) { writeGuard(writer.beginMessage(3), message.guard); writer.endMessage(); }
+  if (message.ifRevision !== undefined) writer.uintPresent(4, message.ifRevision);
 }
 
 export interface ServiceTls {
@@ -1809,6 +1855,52 @@ export interface FailOpen {
 
 export function writeFailOpen(writer: WireWriter, message: FailOpen): void {
   writer.uint(1, numberOfFailOpenMode(message.mode));
+}
+
+export interface WarmUp {
+  readonly durationMs: number;
+}
+
+export function writeWarmUp(writer: WireWriter, message: WarmUp): void {
+  writer.uint(1, Math.ceil(message.durationMs));
+}
+
+export interface Zones {
+  readonly mode: ZoneMode;
+}
+
+export function writeZones(writer: WireWriter, message: Zones): void {
+  writer.uint(1, numberOfZoneMode(message.mode));
+}
+
+export type RolloutVerdict = 'unspecified' | 'undecided' | 'passed' | 'suspect' | 'rejecting' | 'failing' | number;
+
+export function numberOfRolloutVerdict(value: RolloutVerdict): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'undecided': return 1;
+    case 'passed': return 2;
+    case 'suspect': return 3;
+    case 'rejecting': return 4;
+    case 'failing': return 5;
+    default: return value;
+  }
+}
+
+export interface ComparedCalls {
+  readonly calls: number;
+  readonly errors: number;
+  readonly clientErrors: number;
+  readonly timedCalls: number;
+  readonly slowCalls: number;
+}
+
+export function writeComparedCalls(writer: WireWriter, message: ComparedCalls): void {
+  writer.uint(1, message.calls);
+  writer.uint(2, message.errors);
+  writer.uint(3, message.clientErrors);
+  writer.uint(4, message.timedCalls);
+  writer.uint(5, message.slowCalls);
 }
 
 export interface VersionFigures {
@@ -2039,6 +2131,41 @@ export function writeVersionShare(writer: WireWriter, message: VersionShare): vo
   writer.uint(2, message.percent);
 }
 
+export interface Guard {
+  readonly version: string;
+  readonly reporters: readonly string[];
+  readonly steps: readonly number[];
+  readonly stepTimeMs: number;
+  readonly minCalls: number;
+  readonly state: GuardState;
+  readonly former: readonly VersionShare[];
+  readonly startTimeMs: number;
+  readonly evidence: string;
+}
+
+export function writeGuard(writer: WireWriter, message: Guard): void {
+  writer.string(1, message.version);
+  for (const item of message.reporters) writer.stringPresent(2, item);
+  for (const item of message.steps) writer.uintPresent(3, item);
+  writer.uint(4, Math.ceil(message.stepTimeMs));
+  writer.uint(5, message.minCalls);
+  writer.uint(6, numberOfGuardState(message.state));
+  for (const item of message.former) { writeVersionShare(writer.beginMessage(7), item); writer.endMessage(); }
+  writer.uint(8, Math.ceil(message.startTimeMs));
+  writer.string(9, message.evidence);
+}
+
+export type ZoneMode = 'unspecified' | 'balanced' | 'off' | number;
+
+export function numberOfZoneMode(value: ZoneMode): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'balanced': return 1;
+    case 'off': return 2;
+    default: return value;
+  }
+}
+
 export type Verb = 'unspecified' | 'read' | 'register' | 'configure' | 'operate' | 'admin' | number;
 
 export function numberOfVerb(value: Verb): number {
@@ -2049,6 +2176,18 @@ export function numberOfVerb(value: Verb): number {
     case 'configure': return 3;
     case 'operate': return 4;
     case 'admin': return 5;
+    default: return value;
+  }
+}
+
+export type GuardState = 'unspecified' | 'watching' | 'rolled_back' | 'promoted' | number;
+
+export function numberOfGuardState(value: GuardState): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'watching': return 1;
+    case 'rolled_back': return 2;
+    case 'promoted': return 3;
     default: return value;
   }
 }

@@ -15534,6 +15534,9 @@ export namespace rollcall {
             /** InstanceView elsewhere. */
             elsewhere?: (rollcall.v1.Elsewhere.$Properties|null);
 
+            /** InstanceView warmUp. */
+            warmUp?: (rollcall.v1.WarmUpMark.$Properties|null);
+
             /**
              * Creates a new InstanceView instance using the specified properties.
              * @param [properties] Properties to set
@@ -15581,12 +15584,86 @@ export namespace rollcall {
                 /** InstanceView elsewhere */
                 elsewhere?: (rollcall.v1.Elsewhere.$Properties|null);
 
+                /** InstanceView warmUp */
+                warmUp?: (rollcall.v1.WarmUpMark.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of an InstanceView. */
             type $Shape = rollcall.v1.InstanceView.$Properties;
+        }
+
+        /**
+         * Properties of a WarmUpMark.
+         * @deprecated Use rollcall.v1.WarmUpMark.$Properties instead.
+         */
+        interface IWarmUpMark extends rollcall.v1.WarmUpMark.$Properties {
+        }
+
+        /** Represents a WarmUpMark. */
+        class WarmUpMark {
+
+            /**
+             * Constructs a new WarmUpMark.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.WarmUpMark.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** WarmUpMark percent. */
+            percent: number;
+
+            /** WarmUpMark startMs. */
+            startMs: number;
+
+            /**
+             * Creates a new WarmUpMark instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns WarmUpMark instance
+             */
+            static create(properties: rollcall.v1.WarmUpMark.$Shape): rollcall.v1.WarmUpMark & rollcall.v1.WarmUpMark.$Shape;
+            static create(properties?: rollcall.v1.WarmUpMark.$Properties): rollcall.v1.WarmUpMark;
+
+            /**
+             * Encodes the specified WarmUpMark message. Does not implicitly {@link rollcall.v1.WarmUpMark.verify|verify} messages.
+             * @param message WarmUpMark message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.WarmUpMark.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a WarmUpMark message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.WarmUpMark & rollcall.v1.WarmUpMark.$Shape} WarmUpMark
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.WarmUpMark & rollcall.v1.WarmUpMark.$Shape;
+        }
+
+        namespace WarmUpMark {
+
+            /** Properties of a WarmUpMark. */
+            interface $Properties {
+
+                /** WarmUpMark percent */
+                percent?: (number|null);
+
+                /** WarmUpMark startMs */
+                startMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a WarmUpMark. */
+            type $Shape = rollcall.v1.WarmUpMark.$Properties;
         }
 
         /**
@@ -18781,6 +18858,12 @@ export namespace rollcall {
             /** Route reviewAfterMs. */
             reviewAfterMs: number;
 
+            /** Route guard. */
+            guard?: (rollcall.v1.Guard.$Properties|null);
+
+            /** Route ifRevision. */
+            ifRevision?: (number|null);
+
             /**
              * Creates a new Route instance using the specified properties.
              * @param [properties] Properties to set
@@ -18819,12 +18902,662 @@ export namespace rollcall {
                 /** Route reviewAfterMs */
                 reviewAfterMs?: (number|null);
 
+                /** Route guard */
+                guard?: (rollcall.v1.Guard.$Properties|null);
+
+                /** Route ifRevision */
+                ifRevision?: (number|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a Route. */
             type $Shape = rollcall.v1.Route.$Properties;
+        }
+
+        /**
+         * Properties of a Guard.
+         * @deprecated Use rollcall.v1.Guard.$Properties instead.
+         */
+        interface IGuard extends rollcall.v1.Guard.$Properties {
+        }
+
+        /** Represents a Guard. */
+        class Guard {
+
+            /**
+             * Constructs a new Guard.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Guard.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Guard version. */
+            version: string;
+
+            /** Guard reporters. */
+            reporters: string[];
+
+            /** Guard steps. */
+            steps: number[];
+
+            /** Guard stepTimeMs. */
+            stepTimeMs: number;
+
+            /** Guard minCalls. */
+            minCalls: number;
+
+            /** Guard state. */
+            state: rollcall.v1.GuardState;
+
+            /** Guard former. */
+            former: rollcall.v1.VersionShare.$Properties[];
+
+            /** Guard startTimeMs. */
+            startTimeMs: number;
+
+            /** Guard evidence. */
+            evidence: string;
+
+            /**
+             * Creates a new Guard instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Guard instance
+             */
+            static create(properties: rollcall.v1.Guard.$Shape): rollcall.v1.Guard & rollcall.v1.Guard.$Shape;
+            static create(properties?: rollcall.v1.Guard.$Properties): rollcall.v1.Guard;
+
+            /**
+             * Encodes the specified Guard message. Does not implicitly {@link rollcall.v1.Guard.verify|verify} messages.
+             * @param message Guard message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Guard.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Guard message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Guard & rollcall.v1.Guard.$Shape} Guard
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Guard & rollcall.v1.Guard.$Shape;
+        }
+
+        namespace Guard {
+
+            /** Properties of a Guard. */
+            interface $Properties {
+
+                /** Guard version */
+                version?: (string|null);
+
+                /** Guard reporters */
+                reporters?: (string[]|null);
+
+                /** Guard steps */
+                steps?: (number[]|null);
+
+                /** Guard stepTimeMs */
+                stepTimeMs?: (number|null);
+
+                /** Guard minCalls */
+                minCalls?: (number|null);
+
+                /** Guard state */
+                state?: (rollcall.v1.GuardState|null);
+
+                /** Guard former */
+                former?: (rollcall.v1.VersionShare.$Properties[]|null);
+
+                /** Guard startTimeMs */
+                startTimeMs?: (number|null);
+
+                /** Guard evidence */
+                evidence?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Guard. */
+            type $Shape = rollcall.v1.Guard.$Properties;
+        }
+
+        /** GuardState enum. */
+        enum GuardState {
+
+            /** GUARD_STATE_UNSPECIFIED value */
+            GUARD_STATE_UNSPECIFIED = 0,
+
+            /** GUARD_STATE_WATCHING value */
+            GUARD_STATE_WATCHING = 1,
+
+            /** GUARD_STATE_ROLLED_BACK value */
+            GUARD_STATE_ROLLED_BACK = 2,
+
+            /** GUARD_STATE_PROMOTED value */
+            GUARD_STATE_PROMOTED = 3
+        }
+
+        /**
+         * Properties of a GetRolloutRequest.
+         * @deprecated Use rollcall.v1.GetRolloutRequest.$Properties instead.
+         */
+        interface IGetRolloutRequest extends rollcall.v1.GetRolloutRequest.$Properties {
+        }
+
+        /** Represents a GetRolloutRequest. */
+        class GetRolloutRequest {
+
+            /**
+             * Constructs a new GetRolloutRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.GetRolloutRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetRolloutRequest namespace. */
+            namespace: string;
+
+            /** GetRolloutRequest service. */
+            service: string;
+
+            /**
+             * Creates a new GetRolloutRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetRolloutRequest instance
+             */
+            static create(properties: rollcall.v1.GetRolloutRequest.$Shape): rollcall.v1.GetRolloutRequest & rollcall.v1.GetRolloutRequest.$Shape;
+            static create(properties?: rollcall.v1.GetRolloutRequest.$Properties): rollcall.v1.GetRolloutRequest;
+
+            /**
+             * Encodes the specified GetRolloutRequest message. Does not implicitly {@link rollcall.v1.GetRolloutRequest.verify|verify} messages.
+             * @param message GetRolloutRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.GetRolloutRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetRolloutRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.GetRolloutRequest & rollcall.v1.GetRolloutRequest.$Shape} GetRolloutRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.GetRolloutRequest & rollcall.v1.GetRolloutRequest.$Shape;
+        }
+
+        namespace GetRolloutRequest {
+
+            /** Properties of a GetRolloutRequest. */
+            interface $Properties {
+
+                /** GetRolloutRequest namespace */
+                namespace?: (string|null);
+
+                /** GetRolloutRequest service */
+                service?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetRolloutRequest. */
+            type $Shape = rollcall.v1.GetRolloutRequest.$Properties;
+        }
+
+        /**
+         * Properties of a GetRolloutResponse.
+         * @deprecated Use rollcall.v1.GetRolloutResponse.$Properties instead.
+         */
+        interface IGetRolloutResponse extends rollcall.v1.GetRolloutResponse.$Properties {
+        }
+
+        /** Represents a GetRolloutResponse. */
+        class GetRolloutResponse {
+
+            /**
+             * Constructs a new GetRolloutResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.GetRolloutResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetRolloutResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** GetRolloutResponse policy. */
+            policy?: (rollcall.v1.TrafficPolicy.$Properties|null);
+
+            /** GetRolloutResponse progress. */
+            progress?: (rollcall.v1.RolloutProgress.$Properties|null);
+
+            /**
+             * Creates a new GetRolloutResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetRolloutResponse instance
+             */
+            static create(properties: rollcall.v1.GetRolloutResponse.$Shape): rollcall.v1.GetRolloutResponse & rollcall.v1.GetRolloutResponse.$Shape;
+            static create(properties?: rollcall.v1.GetRolloutResponse.$Properties): rollcall.v1.GetRolloutResponse;
+
+            /**
+             * Encodes the specified GetRolloutResponse message. Does not implicitly {@link rollcall.v1.GetRolloutResponse.verify|verify} messages.
+             * @param message GetRolloutResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.GetRolloutResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetRolloutResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.GetRolloutResponse & rollcall.v1.GetRolloutResponse.$Shape} GetRolloutResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.GetRolloutResponse & rollcall.v1.GetRolloutResponse.$Shape;
+        }
+
+        namespace GetRolloutResponse {
+
+            /** Properties of a GetRolloutResponse. */
+            interface $Properties {
+
+                /** GetRolloutResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** GetRolloutResponse policy */
+                policy?: (rollcall.v1.TrafficPolicy.$Properties|null);
+
+                /** GetRolloutResponse progress */
+                progress?: (rollcall.v1.RolloutProgress.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetRolloutResponse. */
+            type $Shape = rollcall.v1.GetRolloutResponse.$Properties;
+        }
+
+        /**
+         * Properties of a RolloutProgress.
+         * @deprecated Use rollcall.v1.RolloutProgress.$Properties instead.
+         */
+        interface IRolloutProgress extends rollcall.v1.RolloutProgress.$Properties {
+        }
+
+        /** Represents a RolloutProgress. */
+        class RolloutProgress {
+
+            /**
+             * Constructs a new RolloutProgress.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RolloutProgress.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RolloutProgress verdict. */
+            verdict: rollcall.v1.RolloutVerdict;
+
+            /** RolloutProgress detail. */
+            detail: string;
+
+            /** RolloutProgress stepMs. */
+            stepMs: number;
+
+            /** RolloutProgress stepCalls. */
+            stepCalls: number;
+
+            /** RolloutProgress canary. */
+            canary?: (rollcall.v1.ComparedCalls.$Properties|null);
+
+            /** RolloutProgress others. */
+            others?: (rollcall.v1.ComparedCalls.$Properties|null);
+
+            /** RolloutProgress slowUs. */
+            slowUs: number;
+
+            /** RolloutProgress revealedErrors. */
+            revealedErrors: number;
+
+            /** RolloutProgress reporters. */
+            reporters: string[];
+
+            /**
+             * Creates a new RolloutProgress instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RolloutProgress instance
+             */
+            static create(properties: rollcall.v1.RolloutProgress.$Shape): rollcall.v1.RolloutProgress & rollcall.v1.RolloutProgress.$Shape;
+            static create(properties?: rollcall.v1.RolloutProgress.$Properties): rollcall.v1.RolloutProgress;
+
+            /**
+             * Encodes the specified RolloutProgress message. Does not implicitly {@link rollcall.v1.RolloutProgress.verify|verify} messages.
+             * @param message RolloutProgress message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RolloutProgress.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RolloutProgress message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RolloutProgress & rollcall.v1.RolloutProgress.$Shape} RolloutProgress
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RolloutProgress & rollcall.v1.RolloutProgress.$Shape;
+        }
+
+        namespace RolloutProgress {
+
+            /** Properties of a RolloutProgress. */
+            interface $Properties {
+
+                /** RolloutProgress verdict */
+                verdict?: (rollcall.v1.RolloutVerdict|null);
+
+                /** RolloutProgress detail */
+                detail?: (string|null);
+
+                /** RolloutProgress stepMs */
+                stepMs?: (number|null);
+
+                /** RolloutProgress stepCalls */
+                stepCalls?: (number|null);
+
+                /** RolloutProgress canary */
+                canary?: (rollcall.v1.ComparedCalls.$Properties|null);
+
+                /** RolloutProgress others */
+                others?: (rollcall.v1.ComparedCalls.$Properties|null);
+
+                /** RolloutProgress slowUs */
+                slowUs?: (number|null);
+
+                /** RolloutProgress revealedErrors */
+                revealedErrors?: (number|null);
+
+                /** RolloutProgress reporters */
+                reporters?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RolloutProgress. */
+            type $Shape = rollcall.v1.RolloutProgress.$Properties;
+        }
+
+        /** RolloutVerdict enum. */
+        enum RolloutVerdict {
+
+            /** ROLLOUT_VERDICT_UNSPECIFIED value */
+            ROLLOUT_VERDICT_UNSPECIFIED = 0,
+
+            /** ROLLOUT_VERDICT_UNDECIDED value */
+            ROLLOUT_VERDICT_UNDECIDED = 1,
+
+            /** ROLLOUT_VERDICT_PASSED value */
+            ROLLOUT_VERDICT_PASSED = 2,
+
+            /** ROLLOUT_VERDICT_SUSPECT value */
+            ROLLOUT_VERDICT_SUSPECT = 3,
+
+            /** ROLLOUT_VERDICT_REJECTING value */
+            ROLLOUT_VERDICT_REJECTING = 4,
+
+            /** ROLLOUT_VERDICT_FAILING value */
+            ROLLOUT_VERDICT_FAILING = 5
+        }
+
+        /**
+         * Properties of a ComparedCalls.
+         * @deprecated Use rollcall.v1.ComparedCalls.$Properties instead.
+         */
+        interface IComparedCalls extends rollcall.v1.ComparedCalls.$Properties {
+        }
+
+        /** Represents a ComparedCalls. */
+        class ComparedCalls {
+
+            /**
+             * Constructs a new ComparedCalls.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ComparedCalls.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ComparedCalls calls. */
+            calls: number;
+
+            /** ComparedCalls errors. */
+            errors: number;
+
+            /** ComparedCalls clientErrors. */
+            clientErrors: number;
+
+            /** ComparedCalls timedCalls. */
+            timedCalls: number;
+
+            /** ComparedCalls slowCalls. */
+            slowCalls: number;
+
+            /**
+             * Creates a new ComparedCalls instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ComparedCalls instance
+             */
+            static create(properties: rollcall.v1.ComparedCalls.$Shape): rollcall.v1.ComparedCalls & rollcall.v1.ComparedCalls.$Shape;
+            static create(properties?: rollcall.v1.ComparedCalls.$Properties): rollcall.v1.ComparedCalls;
+
+            /**
+             * Encodes the specified ComparedCalls message. Does not implicitly {@link rollcall.v1.ComparedCalls.verify|verify} messages.
+             * @param message ComparedCalls message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ComparedCalls.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ComparedCalls message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ComparedCalls & rollcall.v1.ComparedCalls.$Shape} ComparedCalls
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ComparedCalls & rollcall.v1.ComparedCalls.$Shape;
+        }
+
+        namespace ComparedCalls {
+
+            /** Properties of a ComparedCalls. */
+            interface $Properties {
+
+                /** ComparedCalls calls */
+                calls?: (number|null);
+
+                /** ComparedCalls errors */
+                errors?: (number|null);
+
+                /** ComparedCalls clientErrors */
+                clientErrors?: (number|null);
+
+                /** ComparedCalls timedCalls */
+                timedCalls?: (number|null);
+
+                /** ComparedCalls slowCalls */
+                slowCalls?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ComparedCalls. */
+            type $Shape = rollcall.v1.ComparedCalls.$Properties;
+        }
+
+        /**
+         * Properties of a WarmUp.
+         * @deprecated Use rollcall.v1.WarmUp.$Properties instead.
+         */
+        interface IWarmUp extends rollcall.v1.WarmUp.$Properties {
+        }
+
+        /** Represents a WarmUp. */
+        class WarmUp {
+
+            /**
+             * Constructs a new WarmUp.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.WarmUp.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** WarmUp durationMs. */
+            durationMs: number;
+
+            /**
+             * Creates a new WarmUp instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns WarmUp instance
+             */
+            static create(properties: rollcall.v1.WarmUp.$Shape): rollcall.v1.WarmUp & rollcall.v1.WarmUp.$Shape;
+            static create(properties?: rollcall.v1.WarmUp.$Properties): rollcall.v1.WarmUp;
+
+            /**
+             * Encodes the specified WarmUp message. Does not implicitly {@link rollcall.v1.WarmUp.verify|verify} messages.
+             * @param message WarmUp message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.WarmUp.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a WarmUp message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.WarmUp & rollcall.v1.WarmUp.$Shape} WarmUp
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.WarmUp & rollcall.v1.WarmUp.$Shape;
+        }
+
+        namespace WarmUp {
+
+            /** Properties of a WarmUp. */
+            interface $Properties {
+
+                /** WarmUp durationMs */
+                durationMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a WarmUp. */
+            type $Shape = rollcall.v1.WarmUp.$Properties;
+        }
+
+        /** ZoneMode enum. */
+        enum ZoneMode {
+
+            /** ZONE_MODE_UNSPECIFIED value */
+            ZONE_MODE_UNSPECIFIED = 0,
+
+            /** ZONE_MODE_BALANCED value */
+            ZONE_MODE_BALANCED = 1,
+
+            /** ZONE_MODE_OFF value */
+            ZONE_MODE_OFF = 2
+        }
+
+        /**
+         * Properties of a Zones.
+         * @deprecated Use rollcall.v1.Zones.$Properties instead.
+         */
+        interface IZones extends rollcall.v1.Zones.$Properties {
+        }
+
+        /** Represents a Zones. */
+        class Zones {
+
+            /**
+             * Constructs a new Zones.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Zones.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Zones mode. */
+            mode: rollcall.v1.ZoneMode;
+
+            /**
+             * Creates a new Zones instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Zones instance
+             */
+            static create(properties: rollcall.v1.Zones.$Shape): rollcall.v1.Zones & rollcall.v1.Zones.$Shape;
+            static create(properties?: rollcall.v1.Zones.$Properties): rollcall.v1.Zones;
+
+            /**
+             * Encodes the specified Zones message. Does not implicitly {@link rollcall.v1.Zones.verify|verify} messages.
+             * @param message Zones message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Zones.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Zones message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Zones & rollcall.v1.Zones.$Shape} Zones
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Zones & rollcall.v1.Zones.$Shape;
+        }
+
+        namespace Zones {
+
+            /** Properties of a Zones. */
+            interface $Properties {
+
+                /** Zones mode */
+                mode?: (rollcall.v1.ZoneMode|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Zones. */
+            type $Shape = rollcall.v1.Zones.$Properties;
         }
 
         /**
@@ -19096,8 +19829,14 @@ export namespace rollcall {
             /** SetPolicyRequest failOpen. */
             failOpen?: (rollcall.v1.FailOpen.$Properties|null);
 
+            /** SetPolicyRequest warmUp. */
+            warmUp?: (rollcall.v1.WarmUp.$Properties|null);
+
+            /** SetPolicyRequest zones. */
+            zones?: (rollcall.v1.Zones.$Properties|null);
+
             /** SetPolicyRequest policy. */
-            policy?: ("route"|"tls"|"fallback"|"failOpen");
+            policy?: ("route"|"tls"|"fallback"|"failOpen"|"warmUp"|"zones");
 
             /**
              * Creates a new SetPolicyRequest instance using the specified properties.
@@ -19152,8 +19891,14 @@ export namespace rollcall {
                 /** SetPolicyRequest failOpen */
                 failOpen?: (rollcall.v1.FailOpen.$Properties|null);
 
+                /** SetPolicyRequest warmUp */
+                warmUp?: (rollcall.v1.WarmUp.$Properties|null);
+
+                /** SetPolicyRequest zones */
+                zones?: (rollcall.v1.Zones.$Properties|null);
+
                 /** SetPolicyRequest policy */
-                policy?: ("route"|"tls"|"fallback"|"failOpen");
+                policy?: ("route"|"tls"|"fallback"|"failOpen"|"warmUp"|"zones");
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -19168,9 +19913,11 @@ export namespace rollcall {
               tls?: rollcall.v1.ServiceTls.$Shape|null;
               fallback?: rollcall.v1.Fallback.$Shape|null;
               failOpen?: rollcall.v1.FailOpen.$Shape|null;
+              warmUp?: rollcall.v1.WarmUp.$Shape|null;
+              zones?: rollcall.v1.Zones.$Shape|null;
               $unknowns?: Uint8Array[];
             } & (
-              ({ policy?: undefined; route?: null; tls?: null; fallback?: null; failOpen?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null; fallback?: null; failOpen?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape; fallback?: null; failOpen?: null }|{ policy?: "fallback"; route?: null; tls?: null; fallback: rollcall.v1.Fallback.$Shape; failOpen?: null }|{ policy?: "failOpen"; route?: null; tls?: null; fallback?: null; failOpen: rollcall.v1.FailOpen.$Shape })
+              ({ policy?: undefined; route?: null; tls?: null; fallback?: null; failOpen?: null; warmUp?: null; zones?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null; fallback?: null; failOpen?: null; warmUp?: null; zones?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape; fallback?: null; failOpen?: null; warmUp?: null; zones?: null }|{ policy?: "fallback"; route?: null; tls?: null; fallback: rollcall.v1.Fallback.$Shape; failOpen?: null; warmUp?: null; zones?: null }|{ policy?: "failOpen"; route?: null; tls?: null; fallback?: null; failOpen: rollcall.v1.FailOpen.$Shape; warmUp?: null; zones?: null }|{ policy?: "warmUp"; route?: null; tls?: null; fallback?: null; failOpen?: null; warmUp: rollcall.v1.WarmUp.$Shape; zones?: null }|{ policy?: "zones"; route?: null; tls?: null; fallback?: null; failOpen?: null; warmUp?: null; zones: rollcall.v1.Zones.$Shape })
             );
         }
 
@@ -19198,6 +19945,9 @@ export namespace rollcall {
 
             /** SetPolicyResponse existed. */
             existed: boolean;
+
+            /** SetPolicyResponse endedGuard. */
+            endedGuard: string;
 
             /**
              * Creates a new SetPolicyResponse instance using the specified properties.
@@ -19236,6 +19986,9 @@ export namespace rollcall {
 
                 /** SetPolicyResponse existed */
                 existed?: (boolean|null);
+
+                /** SetPolicyResponse endedGuard */
+                endedGuard?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -19374,6 +20127,12 @@ export namespace rollcall {
             /** TrafficPolicy failOpen. */
             failOpen?: (rollcall.v1.FailOpen.$Properties|null);
 
+            /** TrafficPolicy warmUp. */
+            warmUp?: (rollcall.v1.WarmUp.$Properties|null);
+
+            /** TrafficPolicy zones. */
+            zones?: (rollcall.v1.Zones.$Properties|null);
+
             /** TrafficPolicy identity. */
             identity: string;
 
@@ -19435,6 +20194,12 @@ export namespace rollcall {
 
                 /** TrafficPolicy failOpen */
                 failOpen?: (rollcall.v1.FailOpen.$Properties|null);
+
+                /** TrafficPolicy warmUp */
+                warmUp?: (rollcall.v1.WarmUp.$Properties|null);
+
+                /** TrafficPolicy zones */
+                zones?: (rollcall.v1.Zones.$Properties|null);
 
                 /** TrafficPolicy identity */
                 identity?: (string|null);

@@ -22191,6 +22191,7 @@ export const rollcall = $root.rollcall = (() => {
             InstanceView.prototype.condition = null;
             InstanceView.prototype.route = null;
             InstanceView.prototype.elsewhere = null;
+            InstanceView.prototype.warmUp = null;
 
             InstanceView.create = function(properties) {
                 return new InstanceView(properties);
@@ -22213,6 +22214,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.RouteMark.encode(message.route, writer.uint32(34).fork(), _depth + 1).ldelim();
                 if (message.elsewhere != null && $Object.hasOwnProperty.call(message, "elsewhere"))
                     $root.rollcall.v1.Elsewhere.encode(message.elsewhere, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.warmUp != null && $Object.hasOwnProperty.call(message, "warmUp"))
+                    $root.rollcall.v1.WarmUpMark.encode(message.warmUp, writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -22276,6 +22279,12 @@ export const rollcall = $root.rollcall = (() => {
                             message.elsewhere = $root.rollcall.v1.Elsewhere.decode(reader, reader.size(), $undefined, _depth + 1, message.elsewhere);
                             continue;
                         }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            message.warmUp = $root.rollcall.v1.WarmUpMark.decode(reader, reader.size(), $undefined, _depth + 1, message.warmUp);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -22294,6 +22303,104 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return InstanceView;
+        });
+
+        $late(v1, 'WarmUpMark', function() {
+
+            const WarmUpMark = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            WarmUpMark.prototype.percent = 0;
+            WarmUpMark.prototype.startMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            WarmUpMark.create = function(properties) {
+                return new WarmUpMark(properties);
+            };
+
+            WarmUpMark.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.percent != null && $Object.hasOwnProperty.call(message, "percent") && message.percent !== 0)
+                    writer.uint32(8).uint32(message.percent);
+                if (message.startMs != null && $Object.hasOwnProperty.call(message, "startMs") && (typeof message.startMs === "object" ? message.startMs.low || message.startMs.high : message.startMs !== 0))
+                    writer.uint32(16).uint64(message.startMs);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            WarmUpMark.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.WarmUpMark();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.percent = value;
+                            else
+                                delete message.percent;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.startMs = value;
+                            else
+                                delete message.startMs;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return WarmUpMark;
         });
 
         $late(v1, 'Elsewhere', function() {
@@ -26986,6 +27093,16 @@ export const rollcall = $root.rollcall = (() => {
 
             Route.prototype.shares = $util.emptyArray;
             Route.prototype.reviewAfterMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Route.prototype.guard = null;
+            Route.prototype.ifRevision = null;
+
+            let $oneOfFields;
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(Route.prototype, "_ifRevision", {
+                get: $util.oneOfGetter($oneOfFields = ["ifRevision"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
 
             Route.create = function(properties) {
                 return new Route(properties);
@@ -27003,6 +27120,10 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.VersionShare.encode(message.shares[i], writer.uint32(10).fork(), _depth + 1).ldelim();
                 if (message.reviewAfterMs != null && $Object.hasOwnProperty.call(message, "reviewAfterMs") && (typeof message.reviewAfterMs === "object" ? message.reviewAfterMs.low || message.reviewAfterMs.high : message.reviewAfterMs !== 0))
                     writer.uint32(16).uint64(message.reviewAfterMs);
+                if (message.guard != null && $Object.hasOwnProperty.call(message, "guard"))
+                    $root.rollcall.v1.Guard.encode(message.guard, writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.ifRevision != null && $Object.hasOwnProperty.call(message, "ifRevision"))
+                    writer.uint32(32).uint64(message.ifRevision);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -27053,6 +27174,19 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.reviewAfterMs;
                             continue;
                         }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.guard = $root.rollcall.v1.Guard.decode(reader, reader.size(), $undefined, _depth + 1, message.guard);
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            message.ifRevision = reader.uint64();
+                            message._ifRevision = "ifRevision";
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -27071,6 +27205,906 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return Route;
+        });
+
+        $late(v1, 'Guard', function() {
+
+            const Guard = function (properties) {
+                this.reporters = [];
+                this.steps = [];
+                this.former = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            Guard.prototype.version = "";
+            Guard.prototype.reporters = $util.emptyArray;
+            Guard.prototype.steps = $util.emptyArray;
+            Guard.prototype.stepTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Guard.prototype.minCalls = 0;
+            Guard.prototype.state = 0;
+            Guard.prototype.former = $util.emptyArray;
+            Guard.prototype.startTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Guard.prototype.evidence = "";
+
+            Guard.create = function(properties) {
+                return new Guard(properties);
+            };
+
+            Guard.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.version != null && $Object.hasOwnProperty.call(message, "version") && message.version !== "")
+                    writer.uint32(10).string(message.version);
+                if (message.reporters != null && message.reporters.length)
+                    for (let i = 0; i < message.reporters.length; ++i)
+                        writer.uint32(18).string(message.reporters[i]);
+                if (message.steps != null && message.steps.length)
+                    writer.uint32(26).uint32s(message.steps);
+                if (message.stepTimeMs != null && $Object.hasOwnProperty.call(message, "stepTimeMs") && (typeof message.stepTimeMs === "object" ? message.stepTimeMs.low || message.stepTimeMs.high : message.stepTimeMs !== 0))
+                    writer.uint32(32).uint64(message.stepTimeMs);
+                if (message.minCalls != null && $Object.hasOwnProperty.call(message, "minCalls") && message.minCalls !== 0)
+                    writer.uint32(40).uint32(message.minCalls);
+                if (message.state != null && $Object.hasOwnProperty.call(message, "state") && message.state !== 0)
+                    writer.uint32(48).int32(message.state);
+                if (message.former != null && message.former.length)
+                    for (let i = 0; i < message.former.length; ++i)
+                        $root.rollcall.v1.VersionShare.encode(message.former[i], writer.uint32(58).fork(), _depth + 1).ldelim();
+                if (message.startTimeMs != null && $Object.hasOwnProperty.call(message, "startTimeMs") && (typeof message.startTimeMs === "object" ? message.startTimeMs.low || message.startTimeMs.high : message.startTimeMs !== 0))
+                    writer.uint32(64).uint64(message.startTimeMs);
+                if (message.evidence != null && $Object.hasOwnProperty.call(message, "evidence") && message.evidence !== "")
+                    writer.uint32(74).string(message.evidence);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            Guard.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.Guard();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.version = value;
+                            else
+                                delete message.version;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.reporters && message.reporters.length))
+                                message.reporters = [];
+                            message.reporters.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType === 2) {
+                                if (!(message.steps && message.steps.length))
+                                    message.steps = [];
+                                reader.uint32s(message.steps);
+                                continue;
+                            }
+                            if (wireType !== 0)
+                                break;
+                            if (!(message.steps && message.steps.length))
+                                message.steps = [];
+                            message.steps.push(reader.uint32());
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.stepTimeMs = value;
+                            else
+                                delete message.stepTimeMs;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.minCalls = value;
+                            else
+                                delete message.minCalls;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.state = value;
+                            else
+                                delete message.state;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.former && message.former.length))
+                                message.former = [];
+                            message.former.push($root.rollcall.v1.VersionShare.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.startTimeMs = value;
+                            else
+                                delete message.startTimeMs;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.evidence = value;
+                            else
+                                delete message.evidence;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return Guard;
+        });
+
+        $late(v1, 'GuardState', function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "GUARD_STATE_UNSPECIFIED"] = 0;
+            values[valuesById[1] = "GUARD_STATE_WATCHING"] = 1;
+            values[valuesById[2] = "GUARD_STATE_ROLLED_BACK"] = 2;
+            values[valuesById[3] = "GUARD_STATE_PROMOTED"] = 3;
+            return values;
+        });
+
+        $late(v1, 'GetRolloutRequest', function() {
+
+            const GetRolloutRequest = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            GetRolloutRequest.prototype.namespace = "";
+            GetRolloutRequest.prototype.service = "";
+
+            GetRolloutRequest.create = function(properties) {
+                return new GetRolloutRequest(properties);
+            };
+
+            GetRolloutRequest.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.namespace != null && $Object.hasOwnProperty.call(message, "namespace") && message.namespace !== "")
+                    writer.uint32(10).string(message.namespace);
+                if (message.service != null && $Object.hasOwnProperty.call(message, "service") && message.service !== "")
+                    writer.uint32(18).string(message.service);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            GetRolloutRequest.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.GetRolloutRequest();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.namespace = value;
+                            else
+                                delete message.namespace;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.service = value;
+                            else
+                                delete message.service;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return GetRolloutRequest;
+        });
+
+        $late(v1, 'GetRolloutResponse', function() {
+
+            const GetRolloutResponse = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            GetRolloutResponse.prototype.header = null;
+            GetRolloutResponse.prototype.policy = null;
+            GetRolloutResponse.prototype.progress = null;
+
+            GetRolloutResponse.create = function(properties) {
+                return new GetRolloutResponse(properties);
+            };
+
+            GetRolloutResponse.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
+                    $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.policy != null && $Object.hasOwnProperty.call(message, "policy"))
+                    $root.rollcall.v1.TrafficPolicy.encode(message.policy, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.progress != null && $Object.hasOwnProperty.call(message, "progress"))
+                    $root.rollcall.v1.RolloutProgress.encode(message.progress, writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            GetRolloutResponse.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.GetRolloutResponse();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.header = $root.rollcall.v1.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.policy = $root.rollcall.v1.TrafficPolicy.decode(reader, reader.size(), $undefined, _depth + 1, message.policy);
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.progress = $root.rollcall.v1.RolloutProgress.decode(reader, reader.size(), $undefined, _depth + 1, message.progress);
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return GetRolloutResponse;
+        });
+
+        $late(v1, 'RolloutProgress', function() {
+
+            const RolloutProgress = function (properties) {
+                this.reporters = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RolloutProgress.prototype.verdict = 0;
+            RolloutProgress.prototype.detail = "";
+            RolloutProgress.prototype.stepMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RolloutProgress.prototype.stepCalls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RolloutProgress.prototype.canary = null;
+            RolloutProgress.prototype.others = null;
+            RolloutProgress.prototype.slowUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RolloutProgress.prototype.revealedErrors = 0;
+            RolloutProgress.prototype.reporters = $util.emptyArray;
+
+            RolloutProgress.create = function(properties) {
+                return new RolloutProgress(properties);
+            };
+
+            RolloutProgress.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.verdict != null && $Object.hasOwnProperty.call(message, "verdict") && message.verdict !== 0)
+                    writer.uint32(8).int32(message.verdict);
+                if (message.detail != null && $Object.hasOwnProperty.call(message, "detail") && message.detail !== "")
+                    writer.uint32(18).string(message.detail);
+                if (message.stepMs != null && $Object.hasOwnProperty.call(message, "stepMs") && (typeof message.stepMs === "object" ? message.stepMs.low || message.stepMs.high : message.stepMs !== 0))
+                    writer.uint32(24).uint64(message.stepMs);
+                if (message.stepCalls != null && $Object.hasOwnProperty.call(message, "stepCalls") && (typeof message.stepCalls === "object" ? message.stepCalls.low || message.stepCalls.high : message.stepCalls !== 0))
+                    writer.uint32(32).uint64(message.stepCalls);
+                if (message.canary != null && $Object.hasOwnProperty.call(message, "canary"))
+                    $root.rollcall.v1.ComparedCalls.encode(message.canary, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.others != null && $Object.hasOwnProperty.call(message, "others"))
+                    $root.rollcall.v1.ComparedCalls.encode(message.others, writer.uint32(50).fork(), _depth + 1).ldelim();
+                if (message.slowUs != null && $Object.hasOwnProperty.call(message, "slowUs") && (typeof message.slowUs === "object" ? message.slowUs.low || message.slowUs.high : message.slowUs !== 0))
+                    writer.uint32(56).uint64(message.slowUs);
+                if (message.revealedErrors != null && $Object.hasOwnProperty.call(message, "revealedErrors") && message.revealedErrors !== 0)
+                    writer.uint32(64).uint32(message.revealedErrors);
+                if (message.reporters != null && message.reporters.length)
+                    for (let i = 0; i < message.reporters.length; ++i)
+                        writer.uint32(74).string(message.reporters[i]);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RolloutProgress.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RolloutProgress();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.verdict = value;
+                            else
+                                delete message.verdict;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.detail = value;
+                            else
+                                delete message.detail;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.stepMs = value;
+                            else
+                                delete message.stepMs;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.stepCalls = value;
+                            else
+                                delete message.stepCalls;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.canary = $root.rollcall.v1.ComparedCalls.decode(reader, reader.size(), $undefined, _depth + 1, message.canary);
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            message.others = $root.rollcall.v1.ComparedCalls.decode(reader, reader.size(), $undefined, _depth + 1, message.others);
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.slowUs = value;
+                            else
+                                delete message.slowUs;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.revealedErrors = value;
+                            else
+                                delete message.revealedErrors;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.reporters && message.reporters.length))
+                                message.reporters = [];
+                            message.reporters.push(reader.stringVerify());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RolloutProgress;
+        });
+
+        $late(v1, 'RolloutVerdict', function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "ROLLOUT_VERDICT_UNSPECIFIED"] = 0;
+            values[valuesById[1] = "ROLLOUT_VERDICT_UNDECIDED"] = 1;
+            values[valuesById[2] = "ROLLOUT_VERDICT_PASSED"] = 2;
+            values[valuesById[3] = "ROLLOUT_VERDICT_SUSPECT"] = 3;
+            values[valuesById[4] = "ROLLOUT_VERDICT_REJECTING"] = 4;
+            values[valuesById[5] = "ROLLOUT_VERDICT_FAILING"] = 5;
+            return values;
+        });
+
+        $late(v1, 'ComparedCalls', function() {
+
+            const ComparedCalls = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ComparedCalls.prototype.calls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ComparedCalls.prototype.errors = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ComparedCalls.prototype.clientErrors = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ComparedCalls.prototype.timedCalls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ComparedCalls.prototype.slowCalls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            ComparedCalls.create = function(properties) {
+                return new ComparedCalls(properties);
+            };
+
+            ComparedCalls.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.calls != null && $Object.hasOwnProperty.call(message, "calls") && (typeof message.calls === "object" ? message.calls.low || message.calls.high : message.calls !== 0))
+                    writer.uint32(8).uint64(message.calls);
+                if (message.errors != null && $Object.hasOwnProperty.call(message, "errors") && (typeof message.errors === "object" ? message.errors.low || message.errors.high : message.errors !== 0))
+                    writer.uint32(16).uint64(message.errors);
+                if (message.clientErrors != null && $Object.hasOwnProperty.call(message, "clientErrors") && (typeof message.clientErrors === "object" ? message.clientErrors.low || message.clientErrors.high : message.clientErrors !== 0))
+                    writer.uint32(24).uint64(message.clientErrors);
+                if (message.timedCalls != null && $Object.hasOwnProperty.call(message, "timedCalls") && (typeof message.timedCalls === "object" ? message.timedCalls.low || message.timedCalls.high : message.timedCalls !== 0))
+                    writer.uint32(32).uint64(message.timedCalls);
+                if (message.slowCalls != null && $Object.hasOwnProperty.call(message, "slowCalls") && (typeof message.slowCalls === "object" ? message.slowCalls.low || message.slowCalls.high : message.slowCalls !== 0))
+                    writer.uint32(40).uint64(message.slowCalls);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ComparedCalls.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ComparedCalls();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.calls = value;
+                            else
+                                delete message.calls;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.errors = value;
+                            else
+                                delete message.errors;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.clientErrors = value;
+                            else
+                                delete message.clientErrors;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.timedCalls = value;
+                            else
+                                delete message.timedCalls;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.slowCalls = value;
+                            else
+                                delete message.slowCalls;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ComparedCalls;
+        });
+
+        $late(v1, 'WarmUp', function() {
+
+            const WarmUp = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            WarmUp.prototype.durationMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            WarmUp.create = function(properties) {
+                return new WarmUp(properties);
+            };
+
+            WarmUp.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.durationMs != null && $Object.hasOwnProperty.call(message, "durationMs") && (typeof message.durationMs === "object" ? message.durationMs.low || message.durationMs.high : message.durationMs !== 0))
+                    writer.uint32(8).uint64(message.durationMs);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            WarmUp.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.WarmUp();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.durationMs = value;
+                            else
+                                delete message.durationMs;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return WarmUp;
+        });
+
+        $late(v1, 'ZoneMode', function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "ZONE_MODE_UNSPECIFIED"] = 0;
+            values[valuesById[1] = "ZONE_MODE_BALANCED"] = 1;
+            values[valuesById[2] = "ZONE_MODE_OFF"] = 2;
+            return values;
+        });
+
+        $late(v1, 'Zones', function() {
+
+            const Zones = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            Zones.prototype.mode = 0;
+
+            Zones.create = function(properties) {
+                return new Zones(properties);
+            };
+
+            Zones.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.mode != null && $Object.hasOwnProperty.call(message, "mode") && message.mode !== 0)
+                    writer.uint32(8).int32(message.mode);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            Zones.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.Zones();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.mode = value;
+                            else
+                                delete message.mode;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return Zones;
         });
 
         $late(v1, 'ServiceTls', function() {
@@ -27394,11 +28428,13 @@ export const rollcall = $root.rollcall = (() => {
             SetPolicyRequest.prototype.tls = null;
             SetPolicyRequest.prototype.fallback = null;
             SetPolicyRequest.prototype.failOpen = null;
+            SetPolicyRequest.prototype.warmUp = null;
+            SetPolicyRequest.prototype.zones = null;
 
             let $oneOfFields;
 
             $Object.defineProperty(SetPolicyRequest.prototype, "policy", {
-                get: $util.oneOfGetter($oneOfFields = ["route", "tls", "fallback", "failOpen"]),
+                get: $util.oneOfGetter($oneOfFields = ["route", "tls", "fallback", "failOpen", "warmUp", "zones"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -27427,6 +28463,10 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.Fallback.encode(message.fallback, writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.failOpen != null && $Object.hasOwnProperty.call(message, "failOpen"))
                     $root.rollcall.v1.FailOpen.encode(message.failOpen, writer.uint32(58).fork(), _depth + 1).ldelim();
+                if (message.warmUp != null && $Object.hasOwnProperty.call(message, "warmUp"))
+                    $root.rollcall.v1.WarmUp.encode(message.warmUp, writer.uint32(66).fork(), _depth + 1).ldelim();
+                if (message.zones != null && $Object.hasOwnProperty.call(message, "zones"))
+                    $root.rollcall.v1.Zones.encode(message.zones, writer.uint32(74).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -27515,6 +28555,20 @@ export const rollcall = $root.rollcall = (() => {
                             message.policy = "failOpen";
                             continue;
                         }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            message.warmUp = $root.rollcall.v1.WarmUp.decode(reader, reader.size(), $undefined, _depth + 1, message.warmUp);
+                            message.policy = "warmUp";
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            message.zones = $root.rollcall.v1.Zones.decode(reader, reader.size(), $undefined, _depth + 1, message.zones);
+                            message.policy = "zones";
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -27546,6 +28600,7 @@ export const rollcall = $root.rollcall = (() => {
 
             SetPolicyResponse.prototype.header = null;
             SetPolicyResponse.prototype.existed = false;
+            SetPolicyResponse.prototype.endedGuard = "";
 
             SetPolicyResponse.create = function(properties) {
                 return new SetPolicyResponse(properties);
@@ -27562,6 +28617,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(10).fork(), _depth + 1).ldelim();
                 if (message.existed != null && $Object.hasOwnProperty.call(message, "existed") && message.existed !== false)
                     writer.uint32(16).bool(message.existed);
+                if (message.endedGuard != null && $Object.hasOwnProperty.call(message, "endedGuard") && message.endedGuard !== "")
+                    writer.uint32(26).string(message.endedGuard);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -27608,6 +28665,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.existed = value;
                             else
                                 delete message.existed;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.endedGuard = value;
+                            else
+                                delete message.endedGuard;
                             continue;
                         }
                     }
@@ -27780,6 +28846,8 @@ export const rollcall = $root.rollcall = (() => {
             TrafficPolicy.prototype.tls = null;
             TrafficPolicy.prototype.fallback = null;
             TrafficPolicy.prototype.failOpen = null;
+            TrafficPolicy.prototype.warmUp = null;
+            TrafficPolicy.prototype.zones = null;
             TrafficPolicy.prototype.identity = "";
             TrafficPolicy.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             TrafficPolicy.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
@@ -27809,6 +28877,10 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.Fallback.encode(message.fallback, writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.failOpen != null && $Object.hasOwnProperty.call(message, "failOpen"))
                     $root.rollcall.v1.FailOpen.encode(message.failOpen, writer.uint32(58).fork(), _depth + 1).ldelim();
+                if (message.warmUp != null && $Object.hasOwnProperty.call(message, "warmUp"))
+                    $root.rollcall.v1.WarmUp.encode(message.warmUp, writer.uint32(66).fork(), _depth + 1).ldelim();
+                if (message.zones != null && $Object.hasOwnProperty.call(message, "zones"))
+                    $root.rollcall.v1.Zones.encode(message.zones, writer.uint32(74).fork(), _depth + 1).ldelim();
                 if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
                     writer.uint32(82).string(message.identity);
                 if (message.timeMs != null && $Object.hasOwnProperty.call(message, "timeMs") && (typeof message.timeMs === "object" ? message.timeMs.low || message.timeMs.high : message.timeMs !== 0))
@@ -27897,6 +28969,18 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.failOpen = $root.rollcall.v1.FailOpen.decode(reader, reader.size(), $undefined, _depth + 1, message.failOpen);
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            message.warmUp = $root.rollcall.v1.WarmUp.decode(reader, reader.size(), $undefined, _depth + 1, message.warmUp);
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            message.zones = $root.rollcall.v1.Zones.decode(reader, reader.size(), $undefined, _depth + 1, message.zones);
                             continue;
                         }
                     case 10: {

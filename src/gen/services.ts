@@ -27,6 +27,7 @@ export type GuardedMethod =
   | 'Undrain'
   | 'SetPolicy'
   | 'ListPolicies'
+  | 'GetRollout'
   | 'SetRemote'
   | 'ListRemotes'
   | 'ListWatchers'
@@ -96,6 +97,7 @@ export const services = {
     Undrain: { name: 'Undrain', path: '/rollcall.v1.Traffic/Undrain', request: 'UndrainRequest', shape: 'unary', write: responses.writeUndrainResponse },
     SetPolicy: { name: 'SetPolicy', path: '/rollcall.v1.Traffic/SetPolicy', request: 'SetPolicyRequest', shape: 'unary', write: responses.writeSetPolicyResponse },
     ListPolicies: { name: 'ListPolicies', path: '/rollcall.v1.Traffic/ListPolicies', request: 'ListPoliciesRequest', shape: 'unary', write: responses.writeListPoliciesResponse },
+    GetRollout: { name: 'GetRollout', path: '/rollcall.v1.Traffic/GetRollout', request: 'GetRolloutRequest', shape: 'unary', write: responses.writeGetRolloutResponse },
     SetRemote: { name: 'SetRemote', path: '/rollcall.v1.Traffic/SetRemote', request: 'SetRemoteRequest', shape: 'unary', write: responses.writeSetRemoteResponse },
     ListRemotes: { name: 'ListRemotes', path: '/rollcall.v1.Traffic/ListRemotes', request: 'ListRemotesRequest', shape: 'unary', write: responses.writeListRemotesResponse },
     ListWatchers: { name: 'ListWatchers', path: '/rollcall.v1.Traffic/ListWatchers', request: 'ListWatchersRequest', shape: 'unary', write: responses.writeListWatchersResponse },

@@ -25,6 +25,7 @@ import { checkLimitations, consulHealth } from '../frontends/consul/consul-healt
 import type { Listener } from '../registry/health/check-messages.ts';
 import { MemberHealth } from '../registry/health/member-health.ts';
 import type { Probe } from '../registry/health/probe.ts';
+import type { LeaderTask, LeaderTaskContext } from '../core/replica/leader-task.ts';
 import type { MemberReplica } from '../core/replica/member-replica.ts';
 import { unknownAgeMs } from '../core/replica/serving/freshness.ts';
 import { policyTableName } from '../core/state-machine/tables/policy-table.ts';
@@ -139,7 +140,8 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const { listeners = () => [], probe } = options.health ?? {};
   const writes = new RetriedWrites({ access, admission, clock, random, replica });
   const consul = consulHealth({ access, clock, replica, writes });
-  const health = new MemberHealth({ replica, clock, random, probe, listeners, ...consul });
+  const guardTask = (context: LeaderTaskContext): LeaderTask => traffic.guards.leaderTask(context);
+  const health = new MemberHealth({ replica, clock, random, probe, listeners, guardTask, ...consul });
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
   const traffic = new TrafficApi({
     ...parts,

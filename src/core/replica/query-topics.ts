@@ -24,6 +24,8 @@ export const peerQueryTopics = [
   'recent-calls',
   'member-facts',
   'findings',
+  'guarded-calls',
+  'rollout',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

@@ -127,6 +127,8 @@ export const apiLimits = {
   routeReviewMsMin: 1_000,
   routeReviewMsMax: 31_536_000_000,
   routeReviewMsDefault: 604_800_000,
+  warmUpMsMin: 5_000,
+  warmUpMsMax: 3_600_000,
   /** The name of a secret, or a name in a certificate. */
   tlsNameBytesMax: 256,
   fallbackAtLeastMax: 100_000,

@@ -1,5 +1,6 @@
 import { type Routed, type RoutePart, routeParts } from './route-parts.ts';
 import { type Addressed, addressKeyOf, distinctAddresses, replacedIds } from './shared-addresses.ts';
+import type { ZoneMode } from './zone-loads.ts';
 
 /** The fields that decide whether and how often an instance is called. */
 export interface Choosable extends Addressed, Routed {
@@ -9,6 +10,8 @@ export interface Choosable extends Addressed, Routed {
   /** 0 or more; 100 if the instance reports none. */
   readonly weight: number;
   readonly zone: string;
+  /** The percentage of its share during its warm-up. Undefined: it is warm. */
+  readonly warmUpPercent?: number | undefined;
   /** Cached result of `idHashOf`; saves time if the set is rebuilt after each change. */
   readonly idHash?: number;
   /** Set if its lease has expired. `failure` is then 0 only while it passes its check. */
@@ -43,6 +46,8 @@ interface ServiceDecisions {
   readonly replaced: ReadonlySet<string>;
   /** Ids of instances that are called although they are missing or their checks fail. */
   readonly failedOpen: ReadonlySet<string>;
+  /** Default: `prefer`. */
+  readonly zones?: ZoneMode | undefined;
 }
 
 /** The instances of a service that can be called. It is the same for all callers. */
@@ -73,6 +78,7 @@ function isOffered({ status, drained }: Choosable): boolean {
 export function callableSet<Instance extends Choosable>(
   all: readonly Instance[],
   { isExplicit, mode }: FailOpen = defaultFailOpen,
+  zones?: ZoneMode,
 ): CallableSet<Instance> {
   const registered = all.filter(({ missing }) => missing === undefined);
   const replaced = replacedIds(registered);
@@ -83,12 +89,12 @@ export function callableSet<Instance extends Choosable>(
   const failing = failingMajority([...offered, ...needed.filter(isCallable)]).filter(isCovered);
   const isEmpty = failing.length === 0 && !offered.some(isCallable) && !needed.some(isCallable);
   const added = isEmpty ? missing : [...failing, ...needed];
-  return filteredSet({ replaced, failedOpen: new Set(added.map(({ id }) => id)) }, all);
+  return filteredSet({ zones, replaced, failedOpen: new Set(added.map(({ id }) => id)) }, all);
 }
 
 /** Narrows the set of a whole service to the instances that match a filter. */
 export function filteredSet<Instance extends Choosable>(
-  { failedOpen, replaced }: ServiceDecisions,
+  { failedOpen, replaced, zones }: ServiceDecisions,
   matching: readonly Instance[],
 ): CallableSet<Instance> {
   const isRegistered = ({ id, missing }: Instance): boolean => missing === undefined && !replaced.has(id);
@@ -97,7 +103,15 @@ export function filteredSet<Instance extends Choosable>(
     matching.filter((instance) => (isRegistered(instance) && isCallable(instance)) || failedOpen.has(instance.id)),
   );
   const degraded = failedOpen.size > 0 && instances.some(({ id }) => failedOpen.has(id));
-  return { instances, parts: routeParts(distinctAddresses(instances)), degraded, registered, replaced, failedOpen };
+  return {
+    instances,
+    parts: routeParts(distinctAddresses(instances)),
+    degraded,
+    registered,
+    replaced,
+    failedOpen,
+    zones,
+  };
 }
 
 /** A check that fails everywhere is probably wrong. The same holds for versions with over half of a route's calls. */

@@ -9,6 +9,8 @@ export interface ChoiceOptions {
   /** Equal seeds give equal orders: the name of the caller, or a random text for another order each time. */
   readonly seed: string;
   readonly countMax: number;
+  /** Replaces zones and weights with the priorities and shares (at least 1) of a routing answer. */
+  readonly shares?: ReadonlyMap<unknown, { readonly priority: number; readonly share: number }> | undefined;
 }
 
 const wordRange = 2 ** 32;
@@ -56,7 +58,7 @@ export function subsetWeights(
  */
 export function chooseFrom<Instance extends Pick<Choosable, 'id' | 'idHash' | 'weight' | 'zone'>>(
   instances: readonly Instance[],
-  { zone, seed, countMax }: ChoiceOptions,
+  { zone, seed, countMax, shares }: ChoiceOptions,
 ): Instance[] {
   const seedHash = idHashOf(seed);
   const scores = new Float64Array(instances.length);
@@ -65,8 +67,9 @@ export function chooseFrom<Instance extends Pick<Choosable, 'id' | 'idHash' | 'w
     // Two rounds: one alone would pair instances whose hashes differ by the same bits.
     const word = mixed(mixed(idHash ^ seedHash) + seedHash) >>> 0;
     // Weighted sampling: the chance of drawing the smallest exponential variate is proportional to the rate.
-    const score = -Math.log((word + 0.5) / wordRange) / (weight || 1);
-    const rank = (weight === 0 ? 2 : 0) + (zone !== '' && own === zone ? 0 : 1);
+    const given = shares?.get(instances[i]);
+    const score = -Math.log((word + 0.5) / wordRange) / (given?.share ?? (weight || 1));
+    const rank = given?.priority ?? (weight === 0 ? 2 : 0) + (zone !== '' && own === zone ? 0 : 1);
     scores[i] = rank * rankStep + score;
   }
   return smallest(scores, countMax).map((place) => instances[place] as Instance);

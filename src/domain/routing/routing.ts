@@ -4,6 +4,7 @@ import type { CallableSet, Choosable } from './callable-set.ts';
 import { chooseFrom, subsetWeights } from './choose-instances.ts';
 import { calledNow } from './fallback.ts';
 import { distinctAddresses } from './shared-addresses.ts';
+import { type Loadable, zoneFractions } from './zone-loads.ts';
 
 /** The values of `rollcall.v1.Target.priority`. Each further standby cluster has the next number. */
 export const priorities = { called: 0, otherZone: 1, lastResort: 2, standbyCluster: 3 } as const;
@@ -34,7 +35,14 @@ export interface RoutingOptions<Instance> {
 interface Group<Instance> extends RoutePart<Instance> {
   /** The subset of `instances` that this caller gets. */
   readonly chosen: readonly Instance[];
+  /** Registered instances of this version in the caller's zone. */
+  readonly registeredInZone: number;
+  /** The division among all `instances`, if the policy for zones or a warm-up decides it. */
+  readonly planned: Fractions<Instance> | undefined;
 }
+
+/** Each instance's part of the calls of its group and priority. */
+type Fractions<Instance> = Map<Instance, { readonly priority: number; readonly fraction: number }>;
 
 /**
  * Computes which instances one caller calls, and how often. It divides the calls by cluster and version, then by zone,
@@ -44,17 +52,15 @@ export function routingAnswer<Instance extends Choosable>(
   set: CallableSet<Instance>,
   options: RoutingOptions<Instance> = {},
 ): RoutingTarget<Instance>[] {
-  const { zone = '' } = options;
-  const groups = groupsOf(set, options);
+  const zone = set.zones === 'off' ? '' : (options.zone ?? '');
+  const groups = groupsOf(set, zone, options);
   const called = new Set(calledNow(groups));
   const standby = [...new Set(groups.filter((group) => !called.has(group)).map(({ cluster }) => cluster))];
-  const inZone = zone === '' ? [] : routeParts(distinctAddresses(set.registered.filter((each) => each.zone === zone)));
   const targets = groups.flatMap((part, group) => {
     const lastPriority = called.has(part)
       ? priorities.lastResort
       : priorities.standbyCluster + standby.indexOf(part.cluster);
-    const registeredInZone = inZone.find(({ version }) => version === part.version)?.instances.length ?? 0;
-    const fractions = fractionsOf(part, zone, registeredInZone);
+    const fractions = part.planned ? withinSubset(part.planned, part.chosen) : fractionsOf(part, zone);
     return part.chosen.map((instance) => {
       const found = part.share === 0 ? undefined : fractions.get(instance);
       const share = found === undefined ? instance.weight || 1 : part.share * found.fraction;
@@ -72,19 +78,42 @@ export function millionths(share: number): number {
   return Math.max(1, Math.round(share * 1_000_000));
 }
 
+/** Whether zones and weights alone do not say which instances of a set get most calls. */
+export function hasPlannedShares(set: CallableSet<Choosable>): boolean {
+  return (set.zones ?? 'prefer') !== 'prefer' || isWarming(set, set.instances);
+}
+
+/** A service that fails open needs every instance. */
+function isWarming({ failedOpen }: CallableSet<Choosable>, instances: readonly Choosable[]): boolean {
+  return failedOpen.size === 0 && instances.some(({ warmUpPercent }) => warmUpPercent !== undefined);
+}
+
 function groupsOf<Instance extends Choosable>(
-  { parts }: CallableSet<Instance>,
-  { isUsable, limit = Infinity, seed = '', subset, zone = '' }: RoutingOptions<Instance>,
+  set: CallableSet<Instance>,
+  zone: string,
+  { isUsable, limit = Infinity, seed = '', subset }: RoutingOptions<Instance>,
 ): Group<Instance>[] {
+  const { parts, registered } = set;
   const usable = isUsable ? parts.map((part) => ({ ...part, instances: part.instances.filter(isUsable) })) : parts;
   const count = usable.reduce((sum, { instances }) => sum + instances.length, 0);
-  const choose = (instances: readonly Instance[]): readonly Instance[] => {
+  const choose = (instances: readonly Instance[], planned: Fractions<Instance> | undefined): readonly Instance[] => {
     if (subset !== undefined) return instances.filter((instance) => subset.has(instance));
     if (limit >= count) return instances;
-    return chooseFrom(instances, { zone, seed, countMax: Math.max(1, Math.floor((limit * instances.length) / count)) });
+    const countMax = Math.max(1, Math.floor((limit * instances.length) / count));
+    const shares =
+      planned &&
+      new Map(
+        Array.from(planned, ([each, { fraction, priority }]) => [each, { priority, share: millionths(fraction) }]),
+      );
+    return chooseFrom(instances, { zone, seed, countMax, shares });
   };
+  const inZone = zone === '' ? [] : routeParts(distinctAddresses(registered.filter((each) => each.zone === zone)));
   const groups = usable
-    .map((part) => ({ chosen: choose(part.instances), ...part }))
+    .map((part) => {
+      const registeredInZone = inZone.find(({ version }) => version === part.version)?.instances.length ?? 0;
+      const planned = plannedFractions(set, part.instances, zone, registeredInZone);
+      return { chosen: choose(part.instances, planned), registeredInZone, planned, ...part };
+    })
     .filter(({ chosen }) => chosen.length > 0);
   // If no group with a share is left, the first of the others takes the calls.
   const [first] = groups;
@@ -94,10 +123,9 @@ function groupsOf<Instance extends Choosable>(
 
 /** Divides the calls of one group. Leaves out instances of weight 0, unless it has no others. */
 function fractionsOf<Instance extends Choosable>(
-  { chosen, instances }: Group<Instance>,
+  { chosen, instances, registeredInZone }: Group<Instance>,
   zone: string,
-  registeredInZone: number,
-): Map<Instance, { readonly priority: number; readonly fraction: number }> {
+): Fractions<Instance> {
   const hasWeights = chosen.some(({ weight }) => weight > 0);
   const side = (isNear: boolean): { readonly all: Instance[]; readonly own: Instance[] } => {
     const belongs = (each: Instance): boolean =>
@@ -107,7 +135,7 @@ function fractionsOf<Instance extends Choosable>(
   const [near, far] = [side(true), side(false)];
   const available = near.own.length === 0 ? 0 : near.all.length;
   const staying = far.own.length === 0 ? 1 : localZoneShare(available, Math.max(available, registeredInZone));
-  const fractions = new Map<Instance, { priority: number; fraction: number }>();
+  const fractions: Fractions<Instance> = new Map();
   for (const [{ all, own }, part] of [
     [near, staying],
     [far, 1 - staying],
@@ -116,6 +144,51 @@ function fractionsOf<Instance extends Choosable>(
     const sum = own.reduce((total, each) => total + weightOf(each), 0);
     const priority = part > 0 ? priorities.called : priorities.otherZone;
     for (const each of own) fractions.set(each, { priority, fraction: ((part || 1) * weightOf(each)) / sum });
+  }
+  return fractions;
+}
+
+/** Like `fractionsOf` without a subset. Undefined if neither `balanced` nor a warm-up applies. */
+function plannedFractions<Instance extends Choosable>(
+  set: CallableSet<Instance>,
+  instances: readonly Instance[],
+  zone: string,
+  registeredInZone: number,
+): Fractions<Instance> | undefined {
+  const { zones = 'prefer' } = set;
+  const warms = isWarming(set, instances);
+  if (zones !== 'balanced' && !warms) return undefined;
+  const weighted = instances.filter(({ weight }) => weight > 0);
+  const all = weighted.length > 0 ? weighted : instances;
+  const loadOf = ({ warmUpPercent = 100, weight, zone: own }: Instance): Loadable => {
+    return { zone: own, weight: weight || 1, warmth: warms ? warmUpPercent / 100 : 1 };
+  };
+  const far = all.filter((each) => zone === '' || each.zone !== zone);
+  const near = all.length - far.length;
+  // `balanced` already counts only the callable instances.
+  const isShort = zones === 'prefer' && near > 0 && far.length > 0;
+  const staying = isShort ? localZoneShare(near, Math.max(near, registeredInZone)) : 1;
+  const spilled = new Map(zoneFractions(far.map(loadOf), '', zones).map((fraction, i) => [far[i], fraction]));
+  const usual = zoneFractions(all.map(loadOf), zone, zones);
+  return new Map(
+    all.map((each, i) => {
+      const standby = spilled.get(each) ?? 0;
+      const fraction = staying * (usual[i] ?? 0) + (1 - staying) * standby;
+      const priority = fraction > 0 ? priorities.called : priorities.otherZone;
+      return [each, { priority, fraction: fraction || standby }];
+    }),
+  );
+}
+
+function withinSubset<Instance>(planned: Fractions<Instance>, chosen: readonly Instance[]): Fractions<Instance> {
+  const fractions: Fractions<Instance> = new Map();
+  for (const priority of [priorities.called, priorities.otherZone]) {
+    const belongs = (each: Instance): boolean => planned.get(each)?.priority === priority;
+    const weighted = (each: Instance): { readonly weight: number } => ({ weight: planned.get(each)?.fraction ?? 0 });
+    const own = chosen.filter(belongs);
+    const weightOf = subsetWeights([...planned.keys()].filter(belongs).map(weighted), own.length);
+    const sum = own.reduce((total, each) => total + weightOf(weighted(each)), 0);
+    for (const each of own) fractions.set(each, { priority, fraction: weightOf(weighted(each)) / sum });
   }
   return fractions;
 }

@@ -29,14 +29,16 @@ export function localitiesOf(
   const sockets = new Set<string>();
   const targets = zonedTargets(usable, set, callerZone).sort((a, b) => a.priority - b.priority);
   for (const { instance, priority, share, zone } of targets) {
-    const { port, version, weight } = instance;
+    const { port, version, warmUpPercent, weight } = instance;
     // Host names may resolve to the same address, and gRPC rejects a service that has one twice.
     const addresses = (usable.get(instance) ?? []).filter((address) => {
       const socket = `${address.includes(':') ? addressBytes(address)?.toString('hex') : address} ${port}`;
       return !sockets.has(socket) && sockets.add(socket);
     });
     if (addresses.length === 0) continue;
-    const subZone = `${version} weight ${weight}${addresses.length > 1 ? `/${addresses.length}` : ''}`.trimStart();
+    const divisor = addresses.length > 1 ? `/${addresses.length}` : '';
+    const warmUp = warmUpPercent === undefined ? '' : ` at ${warmUpPercent}%`;
+    const subZone = `${version} weight ${weight}${divisor}${warmUp}`.trimStart();
     const key = `${priority} ${zone.length} ${zone}${subZone}`;
     const locality = localities.get(key) ?? { zone: instance.zone, subZone, priority, endpoints: [], share: 0 };
     localities.set(key, locality);

@@ -20,6 +20,8 @@ import { StatusAggregator } from './status-aggregator.ts';
 import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { MissingKeeper } from './missing/missing-keeper.ts';
 import { MissingProbes, missingRequest, missingResponse } from './missing/missing-probes.ts';
+import { warmUpMarkOf } from '../../core/state-machine/codecs/view-codec.ts';
+import { WarmingInstances, WarmUpKeeper } from './warm-up-keeper.ts';
 import { FailingServices } from './failing-services.ts';
 
 export interface MemberHealthOptions {
@@ -35,6 +37,8 @@ export interface MemberHealthOptions {
   readonly tasks?: readonly (LeaderTask & InstanceReader)[];
   /** Creates the leader task that ends sessions with their checks. */
   readonly sessionTask?: (context: LeaderTaskContext) => LeaderTask;
+  /** Creates the leader task that rolls back bad versions. */
+  readonly guardTask?: (context: LeaderTaskContext) => LeaderTask;
 }
 
 /** Wires up a member's health checking: its own probes, and its tasks as the leader. */
@@ -43,6 +47,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
   readonly #options: MemberHealthOptions;
   readonly #instances: CheckedInstances;
   readonly #drained = new DrainedServices();
+  readonly #warming = new WarmingInstances();
   readonly #checker: Checker;
   readonly #contact: LeaderContact;
   readonly #missing: MissingProbes;
@@ -86,8 +91,9 @@ export class MemberHealth implements ChecksReport, HealthReports {
     new StateFollower({
       replica,
       clock,
-      readers: [this.#instances, this.#drained, this.failing, ...(options.tasks ?? [])],
-      isOfInterest: (view) => mayHaveCheck(view) || separate?.mayHave(view) === true,
+      readers: [this.#instances, this.#drained, this.#warming, this.failing, ...(options.tasks ?? [])],
+      isOfInterest: (view) =>
+        mayHaveCheck(view) || separate?.mayHave(view) === true || warmUpMarkOf(view) !== undefined,
     });
     replica.onQuery('checks', async (from, query) =>
       checksResponse.encode(this.#leader().respond(from, checksRequest.decode(query))),
@@ -99,7 +105,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
 
   /** The leader tasks. */
   leaderTasks(parts: LeaderTaskContext): readonly LeaderTask[] {
-    const { random, replica, separate, sessionTask } = this.#options;
+    const { guardTask, random, replica, separate, sessionTask } = this.#options;
     const members = (): string[] => [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)];
     this.#aggregator = new StatusAggregator({ ...parts, random, instances: this.#instances, members, separate });
     return [
@@ -111,8 +117,9 @@ export class MemberHealth implements ChecksReport, HealthReports {
         members: () => (this.#checking.length > 0 ? this.#checking : members()),
       }),
       new DrainKeeper({ ...parts, clock: this.#options.clock, drained: this.#drained }),
+      new WarmUpKeeper(parts, this.#warming),
       ...(this.#options.tasks ?? []),
-      ...(sessionTask === undefined ? [] : [sessionTask(parts)]),
+      ...[sessionTask, guardTask].flatMap((create) => create?.(parts) ?? []),
     ];
   }
 

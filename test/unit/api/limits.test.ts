@@ -221,6 +221,8 @@ const edges: Readonly<Record<keyof typeof apiLimits, Edge | Elsewhere>> = {
   routeReviewMsDefault: { test: 'test/unit/api/policies.test.ts' },
   routeReviewMsMin: { field: 'route.review_after_ms', least: true, at: reviewAfter },
   routeReviewMsMax: { field: 'route.review_after_ms', at: reviewAfter },
+  warmUpMsMin: { field: 'warm_up.duration_ms', least: true, at: (durationMs) => setPolicy({ warmUp: { durationMs } }) },
+  warmUpMsMax: { field: 'warm_up.duration_ms', at: (durationMs) => setPolicy({ warmUp: { durationMs } }) },
   tlsNameBytesMax: { field: 'tls.trust', at: (bytes) => setPolicy({ tls: { trust: a(bytes) } }) },
   fallbackAtLeastMax: { field: 'fallback.at_least', at: (atLeast) => setPolicy({ fallback: { atLeast } }) },
   remotesMax: { test: 'test/e2e/remote/clusters.test.ts' },

@@ -7,11 +7,8 @@ import {
   type DrainCommand,
   encodeDrainCommand,
 } from '../../../src/core/state-machine/tables/drain-table.ts';
-import {
-  encodePolicyCommand,
-  policyTableName,
-  type VersionShare,
-} from '../../../src/core/state-machine/tables/policy-table.ts';
+import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
+import type { VersionShare } from '../../../src/domain/routing/guarded-route.ts';
 import { storedRouteOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
 

@@ -6,7 +6,7 @@ import {
   type PolicyCommand,
   policyHistory,
 } from '../../../src/core/state-machine/tables/policy-table.ts';
-import { routeMarkOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
+import { routeMarkOf, warmUpMarkOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
@@ -53,4 +53,42 @@ it('golden files for policies (feature level 8)', () => {
     { percent: 90, named: false },
     { percent: 10, named: true },
   ]);
+});
+
+it('golden files for guards, zones and warm-up (feature level 10)', () => {
+  const web = { namespace: 'default', service: 'web' };
+  const guard = {
+    version: 'v2',
+    reporters: ['token:shop'],
+    steps: [5, 100],
+    stepTimeMs: 120_000,
+    minCalls: 100,
+    state: 'rolled-back',
+    former: [{ version: 'v0', percent: 0 }],
+    startTimeMs: 1_000_000,
+    evidence: 'all calls failed',
+  } as const;
+  const route = { kind: 'route', shares: [{ version: 'v2', percent: 0 }], reviewAfterMs: 1_000, guard } as const;
+  const changes: Readonly<Record<string, PolicyCommand>> = {
+    'warm-up': { kind: 'set', ...web, policy: { kind: 'warm-up', durationMs: 60_000 } },
+    zones: { kind: 'set', ...web, policy: { kind: 'zones', mode: 1 } },
+    guard: { kind: 'set-if', ...web, policy: route, revision: 0 },
+    outdated: { kind: 'set-if', ...web, policy: { ...route, guard: undefined }, revision: 0 },
+  };
+  const commands = new Map(Object.entries(changes).map(([key, each]) => [key, encodePolicyCommand(each)]));
+  const driver = new Driver();
+  driver.raiseLevel(10);
+  for (const command of golden('policies-v10.hex', commands).values()) {
+    driver.apply({ kind: 'change-table', table: 'policies', command });
+  }
+  driver.apply(registerBody({ ...web, id: 'v1' }, 'v1'), {}, { elapsedMs: 7 });
+  const records = [...driver.flush()].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const { state, stateHash } = reload(golden('state-policies-v10.hex', new Map(records)), driver.state.position);
+  expect(stateHash).toBe(driver.state.stateHash());
+  expect(policyHistory(state.table('policies'), web).map(({ policy }) => policy)).toEqual([
+    route,
+    { kind: 'zones', mode: 1 },
+    { kind: 'warm-up', durationMs: 60_000 },
+  ]);
+  expect(warmUpMarkOf(must(state.view('default', 'web', 'v1'), 'v1'))).toEqual({ percent: 10, startMs: 7 });
 });

@@ -5,7 +5,14 @@ import { drainFor } from '../tables/drain-table.ts';
 import { routeMarkFor } from '../tables/policy-table.ts';
 import type { ServiceArena } from '../collections/service-arena.ts';
 import type { CommandBody, CommandResult, InstanceName } from '../types.ts';
-import { metaOf, specOf, specRevisionOf, storedConditionOf, storedRouteOf } from '../codecs/view-codec.ts';
+import {
+  metaOf,
+  specOf,
+  specRevisionOf,
+  storedConditionOf,
+  storedRouteOf,
+  warmUpMarkOf,
+} from '../codecs/view-codec.ts';
 
 type Judge = Extract<CommandBody, { kind: 'judge-instances' }>;
 type Mark = Extract<CommandBody, { kind: 'mark-drained' }>;
@@ -57,9 +64,14 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
 
 function isMarkedCorrectly(turn: ApplyTurn, name: InstanceName, view: Uint8Array): boolean {
   const spec = specOf(view);
+  const condition = storedConditionOf(view);
+  const marked = warmUpMarkOf(view);
+  const meant = turn.warmUpOf(name, { spec, before: view, hasCondition: condition !== undefined });
   return (
-    isSameMark(storedConditionOf(view)?.drain, drainFor(turn.drains, name, spec)) &&
-    isSameMark(storedRouteOf(view), routeMarkFor(turn.policies, name, spec))
+    isSameMark(condition?.drain, drainFor(turn.drains, name, spec)) &&
+    isSameMark(storedRouteOf(view), routeMarkFor(turn.policies, name, spec)) &&
+    marked?.percent === meant?.percent &&
+    marked?.startMs === meant?.startMs
   );
 }
 
@@ -68,7 +80,7 @@ export function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | u
   return Buffer.compare(marked, meant) === 0;
 }
 
-/** Rewrites the condition. The drain and route marks are derived from their tables. */
+/** Rewrites the condition. The marks of drain, route and warm-up are derived from their tables. */
 function replaceCondition(turn: ApplyTurn, name: InstanceName, view: Uint8Array, health?: Health): void {
   const current = metaOf(view);
   const modifyRevision = turn.obtainRevision();

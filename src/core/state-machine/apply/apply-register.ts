@@ -11,6 +11,7 @@ import type {
 } from '../types.ts';
 import type { Health } from '../codecs/condition-codec.ts';
 import { type InstanceMeta, metaOf, specOf } from '../codecs/view-codec.ts';
+import type { Arrival } from './warm-up.ts';
 
 type Register = Extract<CommandBody, { kind: 'register' | 'register-chosen' }>;
 type BatchRegister = Extract<CommandBody, { kind: 'batch-register' }>;
@@ -79,6 +80,7 @@ export function startInstance(
   current: InstanceMeta | undefined,
   leaseId: number,
   health?: Health,
+  arrival?: Arrival,
 ): void {
   const { revision } = turn;
   const meta = {
@@ -90,7 +92,7 @@ export function startInstance(
     leaseId,
     specRevision: 0,
   };
-  const arena = turn.putInstance(name, spec, meta, health);
+  const arena = turn.putInstance(name, spec, meta, health, arrival);
   const formerLeaseId = current?.leaseId ?? 0;
   if (formerLeaseId === leaseId) return;
   if (leaseId !== 0) turn.leases.attach(leaseId, arena, name.id);

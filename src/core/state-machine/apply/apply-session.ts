@@ -110,12 +110,13 @@ function applyOperation(turn: ApplyTurn, sessionId: number, operation: SessionOp
 function start(
   turn: ApplyTurn,
   sessionId: number,
-  { name, spec }: Operation<'register'>,
+  { name, restore: isRestored, spec }: Operation<'register'>,
   current: InstanceMeta | undefined,
 ): SessionOutcome {
   turn.sessions.clearLost(sessionId, name);
   const incarnation = turn.obtainRevision();
-  startInstance(turn, name, spec, current, sessionId);
+  const arrival = isRestored ? 'restored' : current?.leaseId === sessionId ? undefined : 'started';
+  startInstance(turn, name, spec, current, sessionId, undefined, arrival);
   return { status: current === undefined ? 'registered' : 'replaced', incarnation, reason: '' };
 }
 

@@ -4,7 +4,7 @@ import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import type { Catalog } from '../catalog.ts';
 import { type Health, working } from '../codecs/condition-codec.ts';
 import { drainFor } from '../tables/drain-table.ts';
-import { routeMarkFor } from '../tables/policy-table.ts';
+import { routeMarkFor, warmUpMsOf } from '../tables/policy-table.ts';
 import type { History } from '../history.ts';
 import type { Restored } from '../interfaces.ts';
 import type { LeaseTable } from '../leases/lease-table.ts';
@@ -27,9 +27,10 @@ import type {
   SessionChange,
   StateMachineLimits,
 } from '../types.ts';
-import { type InstanceMeta, metaOf, storedConditionOf, writeView } from '../codecs/view-codec.ts';
+import { type InstanceMeta, metaOf, storedConditionOf, type WarmUpMark, writeView } from '../codecs/view-codec.ts';
 import type { StoredTable } from '../tables/table-store.ts';
 import { MissingChanges } from './apply-missing.ts';
+import { type Arrival, type WarmingInstance, warmUpMarkFor } from './warm-up.ts';
 
 /** The counters that apply advances. */
 export interface Counters {
@@ -183,18 +184,33 @@ export class ApplyTurn {
   }
 
   /** @param health The last check result. A new incarnation has not been checked yet. */
-  putInstance(name: InstanceName, spec: Uint8Array, meta: InstanceMeta, health: Health = working): ServiceArena {
+  putInstance(
+    name: InstanceName,
+    spec: Uint8Array,
+    meta: InstanceMeta,
+    health: Health = working,
+    arrival?: Arrival,
+  ): ServiceArena {
     this.#countEvent();
     assert(meta.modifyRevision === this.revision, 'put at another revision');
     writer.reset();
     const { failure, failingSinceMs } = health;
     const condition = { failure, failingSinceMs, drain: drainFor(this.drains, name, spec) };
-    writeView(writer, spec, meta, condition, routeMarkFor(this.policies, name, spec));
+    const former = this.catalog.view(name);
+    const hasCondition = failure !== 0 || condition.drain !== undefined;
+    const warmUp = this.warmUpOf(name, { spec, before: former, hasCondition, arrival });
+    writeView(writer, spec, meta, condition, routeMarkFor(this.policies, name, spec), warmUp);
     const view = writer.peek();
-    const { kept, before } = this.#history.put(this.revision, name, view, this.catalog.view(name), this.#cause);
+    const { kept, before } = this.#history.put(this.revision, name, view, former, this.#cause);
     this.#events.push({ kind: 'put', revision: this.revision, name, view: kept, before });
     this.missing.put(name, kept);
     return this.catalog.put(name, view, kept, this.revision);
+  }
+
+  /** The warm-up mark that an instance should have now. */
+  warmUpOf(name: InstanceName, instance: WarmingInstance): WarmUpMark | undefined {
+    const durationMs = warmUpMsOf(this.policies, name);
+    return durationMs === 0 ? undefined : warmUpMarkFor(instance, durationMs, this.replicatedMs);
   }
 
   /** Replaces the spec at the open revision and keeps the incarnation. By default, a failure remains. */

@@ -1,10 +1,11 @@
 /*
  * The InstanceView of rollcall/v1/instance.proto, assembled from the client's bytes and the server's. Fields 1 (spec)
- * and 2 (meta) always come first, then field 3 (condition) if the instance is failing or drained, and field 4 (route)
- * if its service has a route. The same bytes are stored, hashed, returned to clients and sent to watchers.
+ * and 2 (meta) always come first, then field 3 (condition) if the instance is failing or drained, field 4 (route) if
+ * its service has a route, and field 6 during its warm-up. The same bytes are stored, hashed, returned to clients and
+ * sent to watchers.
  */
 import { assert } from '../../../base/assert.ts';
-import { bool, protoMessage, uint } from '../../../base/encoding/proto-message.ts';
+import { bool, type ProtoMessage, protoMessage, uint } from '../../../base/encoding/proto-message.ts';
 import type { RouteMark } from '../../../domain/routing/route-parts.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
@@ -31,10 +32,18 @@ export interface InstanceMeta {
   readonly specRevision: number;
 }
 
+/** WarmUpMark of the proto file. */
+export interface WarmUpMark {
+  readonly percent: number;
+  /** Replicated time; 0: it is not callable. */
+  readonly startMs: number;
+}
+
 const specField = 1;
 const metaField = 2;
 const conditionField = 3;
 const routeField = 4;
+const warmUpField = 6;
 /** Field numbers within the spec. */
 const endpointsField = 4;
 const versionField = 5;
@@ -44,6 +53,7 @@ const statusField = 10;
 const zoneField = 2;
 export const statusUp = 2;
 const routeMark = protoMessage<RouteMark>({ percent: uint(1), named: bool(2) });
+const warmUpMark = protoMessage<WarmUpMark>({ percent: uint(1), startMs: uint(2) });
 const specWriter = new WireWriter();
 const viewWriter = new WireWriter();
 
@@ -54,6 +64,7 @@ export function writeView(
   meta: InstanceMeta,
   condition?: StoredCondition,
   route?: Uint8Array,
+  warmUp?: WarmUpMark,
 ): void {
   assertRevisions(meta);
   writer
@@ -69,6 +80,7 @@ export function writeView(
     .endMessage();
   if (condition !== undefined) writeCondition(writer, conditionField, condition);
   if (route !== undefined) writer.bytesPresent(routeField, route);
+  if (warmUp !== undefined) warmUpMark.write(writer.beginMessage(warmUpField), warmUp).endMessage();
 }
 
 /** The client's bytes in a view. Shares its memory. */
@@ -156,7 +168,7 @@ export function withLease(view: Uint8Array, leaseIdOf: (former: number) => numbe
   const meta = metaOf(view);
   if (meta.leaseId === 0) return view;
   const moved = { ...meta, leaseId: leaseIdOf(meta.leaseId) };
-  writeView(viewWriter, specOf(view), moved, storedConditionOf(view), storedRouteOf(view));
+  writeView(viewWriter, specOf(view), moved, storedConditionOf(view), storedRouteOf(view), warmUpMarkOf(view));
   return viewWriter.finish();
 }
 
@@ -188,6 +200,11 @@ export function storedRouteOf(view: Uint8Array): Uint8Array | undefined {
 export function routeMarkOf(view: Uint8Array): RouteMark | undefined {
   const reader = readerAt(view, routeField);
   return reader && routeMark.read(reader.message());
+}
+
+export function warmUpMarkOf(view: Uint8Array): WarmUpMark | undefined {
+  const reader = readerAt(view, warmUpField);
+  return reader && warmUpMark.read(reader.message());
 }
 
 function readerAt(view: Uint8Array, field: number): WireReader | undefined {
@@ -231,16 +248,22 @@ export function checkedMetaOf(view: Uint8Array): InstanceMeta {
       checkCondition(reader.bytes());
       field = nextField(reader);
     }
+    if (field === routeField) {
+      checkMark(routeMark, reader.bytes());
+      field = nextField(reader);
+    }
     if (field === 0) return found;
-    assert(field === routeField, 'instance view: condition or route expected');
-    const route = reader.bytes();
-    viewWriter.reset();
-    const written = routeMark.write(viewWriter, routeMark.read(new WireReader(route))).finish();
-    assert(Buffer.compare(written, route) === 0, 'route mark: non-canonical encoding');
+    assert(field === warmUpField, 'instance view: condition, route or warm-up expected');
+    checkMark(warmUpMark, reader.bytes());
     return found;
   });
   assertRevisions(meta);
   return meta;
+}
+
+function checkMark<Mark extends object>(message: ProtoMessage<Mark>, bytes: Uint8Array): void {
+  const written = message.write(viewWriter.reset(), message.read(new WireReader(bytes))).finish();
+  assert(Buffer.compare(written, bytes) === 0, 'mark of an instance: non-canonical encoding');
 }
 
 function assertRevisions({ createRevision, incarnation, modifyRevision, specRevision }: InstanceMeta): void {

@@ -1,15 +1,22 @@
-import { encoded, fields, flag, listOf, text, variant, varint } from '../../../base/encoding/record-shape.ts';
+import {
+  encoded,
+  fields,
+  flag,
+  listOf,
+  type Shape,
+  text,
+  variant,
+  varint,
+  word,
+} from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { defaultFailOpen, type FailOpen, failOpenModes } from '../../../domain/routing/callable-set.ts';
+import { type Guard, guardLimits, guardStates, type VersionShare } from '../../../domain/routing/guarded-route.ts';
+import { type ZoneMode, zoneModes } from '../../../domain/routing/zone-loads.ts';
 import type { ServiceName, TableHistory } from '../interfaces.ts';
 import type { Table, TableReader, TableTurn } from './table.ts';
 import { versionAndZoneOf } from '../codecs/view-codec.ts';
-
-export interface VersionShare {
-  readonly version: string;
-  readonly percent: number;
-}
 
 /** Gives the named versions their percentages of the calls. All other versions share the rest. */
 export interface RoutePolicy {
@@ -17,6 +24,7 @@ export interface RoutePolicy {
   readonly shares: readonly VersionShare[];
   /** After this time the route is reported as overdue. It stays in force. */
   readonly reviewAfterMs: number;
+  readonly guard?: Guard | undefined;
 }
 
 /** Names the secrets with which the proxies of callers reach a service. */
@@ -53,8 +61,26 @@ interface FailOpenPolicy {
   readonly mode: number;
 }
 
+interface WarmUpPolicy {
+  readonly kind: 'warm-up';
+  readonly durationMs: number;
+}
+
+interface ZonesPolicy {
+  readonly kind: 'zones';
+  /** A rollcall.v1.ZoneMode. */
+  readonly mode: number;
+}
+
 /** An operator's rule for calls to a service. A service has at most one policy of each kind. */
-export type Policy = RoutePolicy | TlsPolicy | FallbackPolicy | RemotePolicy | FailOpenPolicy;
+export type Policy =
+  | RoutePolicy
+  | TlsPolicy
+  | FallbackPolicy
+  | RemotePolicy
+  | FailOpenPolicy
+  | WarmUpPolicy
+  | ZonesPolicy;
 
 export interface PolicyRecord<Kind extends Policy = Policy> extends ServiceName {
   readonly policy: Kind;
@@ -69,33 +95,72 @@ export type PolicyCommand =
   /** An empty policy removes the present one. */
   | ({ readonly kind: 'set'; readonly policy: Policy } & ServiceName)
   /** Drops an empty route, once no instance has its mark any more. */
-  | ({ readonly kind: 'forget-route' } & ServiceName);
+  | ({ readonly kind: 'forget-route' } & ServiceName)
+  /** Like `set`, but only if the present policy has this revision; 0: if there is none. */
+  | ({ readonly kind: 'set-if'; readonly policy: Policy; readonly revision: number } & ServiceName);
 
 export interface PolicyResult {
-  /** The service had a policy of this kind before. */
+  /** The service had a policy of this kind before. For `set-if`: the expected one, so the change was made. */
   readonly existed: boolean;
 }
 
 export const policyTableName = 'policies';
 /** The kinds that apply to services. */
-export const policyKinds = ['route', 'tls', 'fallback', 'fail-open'] as const satisfies readonly Policy['kind'][];
+export const policyKinds = [
+  'route',
+  'tls',
+  'fallback',
+  'fail-open',
+  'warm-up',
+  'zones',
+] as const satisfies readonly Policy['kind'][];
 export const policyTableLimits = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
 /** Wildcard service name: its fallback or fail-open policy applies to every service in the namespace without its own. */
 export const allServices = '*';
 
-const policyShape = variant<Policy>('policy', {
-  route: fields({
-    shares: listOf(fields<VersionShare>({ version: text, percent: varint }), policyTableLimits.sharesMax),
-    reviewAfterMs: varint,
-  }),
+/** The stored form of a plain route has no place for a guard. */
+type StoredForm =
+  | Exclude<Policy, RoutePolicy>
+  | Omit<RoutePolicy, 'guard'>
+  | (Omit<RoutePolicy, 'guard' | 'kind'> & { readonly kind: 'guarded-route'; readonly guard: Guard });
+
+const sharesShape = listOf(fields<VersionShare>({ version: text, percent: varint }), policyTableLimits.sharesMax);
+const guardShape = fields<Guard>({
+  version: text,
+  reporters: listOf(text, guardLimits.reportersMax),
+  steps: listOf(varint, guardLimits.stepsMax),
+  stepTimeMs: varint,
+  minCalls: varint,
+  state: word(guardStates, 'state of a guard'),
+  former: sharesShape,
+  startTimeMs: varint,
+  evidence: text,
+});
+const storedShape = variant<StoredForm>('policy', {
+  route: fields({ shares: sharesShape, reviewAfterMs: varint }),
   tls: fields({ trust: text, certificate: text, names: listOf(text, policyTableLimits.tlsNamesMax) }),
   fallback: fields({ clusters: listOf(text, policyTableLimits.clustersMax), atLeast: varint }),
   remote: fields({ servers: listOf(text, policyTableLimits.serversMax), ca: text, gateway: text }),
   'fail-open': fields({ mode: varint }),
+  'warm-up': fields({ durationMs: varint }),
+  zones: fields({ mode: varint }),
+  'guarded-route': fields({ shares: sharesShape, reviewAfterMs: varint, guard: guardShape }),
 });
+const policyShape: Shape<Policy> = {
+  write: (to, policy) =>
+    storedShape.write(
+      to,
+      policy.kind === 'route' && policy.guard ? { ...policy, guard: policy.guard, kind: 'guarded-route' } : policy,
+    ),
+  read: (reader) => {
+    const stored = storedShape.read(reader);
+    return stored.kind === 'guarded-route' ? { ...stored, kind: 'route' } : stored;
+  },
+};
 const commandShape = variant<PolicyCommand>('change of a policy', {
   set: fields({ namespace: text, service: text, policy: policyShape }),
   'forget-route': fields({ namespace: text, service: text }),
+  'set-if': fields({ namespace: text, service: text, policy: policyShape, revision: varint }),
 });
 const resultShape = fields<PolicyResult>({ existed: flag });
 type StoredPolicy = Omit<PolicyRecord, 'namespace' | 'service' | 'revision'>;
@@ -109,10 +174,14 @@ export const policyTable: Table<PolicyCommand, PolicyResult> = {
   results: resultShape,
   changesMax: 1_000,
   changeBytesMax: () => 4 * 1024 * 1024,
-  onlyRemoves: (command) => command.kind !== 'set' || isEmptyPolicy(command.policy),
-  apply: (turn, command) => ({
-    existed: command.kind === 'set' ? set(turn, command, command.policy) : forgetRoute(turn, command),
-  }),
+  onlyRemoves: (command) => command.kind === 'forget-route' || isEmptyPolicy(command.policy),
+  apply: (turn, command) => {
+    if (command.kind === 'forget-route') return { existed: forgetRoute(turn, command) };
+    if (command.kind === 'set') return { existed: set(turn, command, command.policy) };
+    const isExpected = (policyOf(turn, command.policy.kind, command)?.revision ?? 0) === command.revision;
+    if (isExpected) set(turn, command, command.policy);
+    return { existed: isExpected };
+  },
 };
 
 export function encodePolicyCommand(command: PolicyCommand): Uint8Array {
@@ -124,7 +193,8 @@ export function decodePolicyResult(result: Uint8Array): PolicyResult {
 }
 
 export function isEmptyPolicy(policy: Policy): boolean {
-  if (policy.kind === 'fail-open') return policy.mode === 0;
+  if (policy.kind === 'fail-open' || policy.kind === 'zones') return policy.mode === 0;
+  if (policy.kind === 'warm-up') return policy.durationMs === 0;
   if (policy.kind === 'tls') return policy.trust === '';
   if (policy.kind === 'route') return policy.shares.length === 0;
   return (policy.kind === 'remote' ? policy.servers : policy.clusters).length === 0;
@@ -145,9 +215,23 @@ export function failOpenOf(table: TableReader, { namespace, service }: ServiceNa
   return mode === undefined ? defaultFailOpen : { mode, isExplicit: own !== undefined };
 }
 
-/** No fail-open policy has changed after this revision. It never decreases. */
-export function failOpenChangedAt(table: TableHistory): number {
-  return table.changedAt('fail-open') || table.floor;
+export function zonesOf(table: TableReader, name: ServiceName): ZoneMode {
+  return zoneModes[(table.count('zones') > 0 && policyOf(table, 'zones', name)?.policy.mode) || 0] ?? 'prefer';
+}
+
+/** The duration of a service's warm-up; 0: it has none. Hot path: runs for every registration. */
+export function warmUpMsOf(table: TableReader, name: ServiceName): number {
+  return (table.count('warm-up') > 0 && policyOf(table, 'warm-up', name)?.policy.durationMs) || 0;
+}
+
+/** The policies that change routing answers without changing an instance. */
+const answerKinds = ['fail-open', 'warm-up', 'zones'] as const satisfies readonly Policy['kind'][];
+
+/** None of `answerKinds` has changed after this revision. It never decreases. */
+export function answerPoliciesChangedAt(table: TableHistory): number {
+  let revision = 0;
+  for (const kind of answerKinds) if (table.changedAt(kind) > revision) revision = table.changedAt(kind);
+  return revision || table.floor;
 }
 
 type OfKind<Kind> = PolicyRecord<Extract<Policy, { readonly kind: Kind }>>;
@@ -176,6 +260,13 @@ export function policyHistory(table: TableHistory, name: ServiceName): PolicyRec
   return changes
     .flatMap(({ after, id, revision }) => (after && id === idOf(name) ? [recordOf(id, after, revision)] : []))
     .sort((a, b) => b.revision - a.revision);
+}
+
+/** The route that the change of this revision has replaced, while the history has that change. */
+export function routeBefore(table: TableHistory, name: ServiceName, revision: number): RoutePolicy | undefined {
+  const [change] = revision > table.floor ? table.changes('route', revision - 1, revision) : [];
+  const policy = change?.id === idOf(name) && change.before ? recordOf(change.id, change.before, 0).policy : undefined;
+  return policy?.kind === 'route' ? policy : undefined;
 }
 
 /** The instance's share of its service's route, as rollcall.v1.RouteMark. Undefined without a route. */

@@ -86,7 +86,7 @@ function checkedName(field: string, name: string): string {
   throw invalidField(field, `is ${quoted(name)}, must be 1 to 64 letters, digits, ".", "_", "@" or "-"`);
 }
 
-function checkIdentity(field: string, identity: string): void {
+export function checkIdentity(field: string, identity: string): void {
   checkPresent(field, identity);
   checkBytesMax(field, identity, identityBytesMax);
   if (identity.includes('*')) {

@@ -4,6 +4,7 @@ import { configTableLimits } from '../../../core/state-machine/tables/config-tab
 import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
 import { latencyBuckets } from '../../../domain/latency.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { guardLimits } from '../../../domain/routing/guarded-route.ts';
 import { followLimits } from '../follow/limits.ts';
 import { restoreLimits } from '../../../domain/limits/restore-limits.ts';
 
@@ -31,6 +32,7 @@ export const tables = requestTables({
   },
   Fallback: { clusters: policyTableLimits.clustersMax },
   FollowOpen: { prefer: followLimits.preferMax },
+  Guard: { reporters: guardLimits.reportersMax, steps: guardLimits.stepsMax, former: policyTableLimits.sharesMax },
   HealthCheck: { headers: apiLimits.checkHeadersMax },
   InstanceSpec: {
     endpoints: apiLimits.endpointsMax,

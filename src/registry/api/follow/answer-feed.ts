@@ -107,7 +107,7 @@ function describeService(clusters: ClusterView, query: ClusterQuery, service: Se
     failOpen: clusters.failOpenOf(query).mode,
     staleClusters: sources.filter(({ isStale }) => isStale).map(({ cluster }) => cluster),
     excluded: excludedFrom(set),
-    warmUpMs: 0,
+    warmUpMs: clusters.warmUpMsOf(query),
   };
 }
 

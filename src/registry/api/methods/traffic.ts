@@ -4,14 +4,22 @@ import {
   type ExplainResponse,
   type ListRemotesResponse,
   type ResolveResponse,
+  type Route,
   type TrafficPolicy,
   writeResolvedEndpoint,
 } from '../../../gen/responses.ts';
 import { encodeDrain } from '../../../core/state-machine/codecs/condition-codec.ts';
-import type { PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
+import type { PolicyRecord, RoutePolicy } from '../../../core/state-machine/tables/policy-table.ts';
+import { guardStates } from '../../../domain/routing/guarded-route.ts';
 import { parseListDrains, parseListHosts, parseSearchInstances } from '../inventory/parse-inventory.ts';
 import { parseGetCallStats, parseGetMap, parseReportCalls } from '../traffic/parse-map.ts';
-import { parseListPolicies, parseListRemotes, parseSetPolicy, parseSetRemote } from '../traffic/parse-policies.ts';
+import {
+  parseGetRollout,
+  parseListPolicies,
+  parseListRemotes,
+  parseSetPolicy,
+  parseSetRemote,
+} from '../traffic/parse-policies.ts';
 import {
   parseDrain,
   parseExplain,
@@ -65,7 +73,7 @@ export const trafficMethods: Methods<'Traffic'> = {
   },
   SetPolicy: {
     permission: { on: 'each', verb: 'operate' },
-    errors: guardedWriteErrors,
+    errors: ['CHANGED_MEANWHILE', ...guardedWriteErrors],
     errorNote: partialWriteNote,
     example: { service: 'web', route: {} },
     handle: ({ traffic }, request, caller) => traffic.setPolicy(parseSetPolicy(request), caller),
@@ -78,6 +86,15 @@ export const trafficMethods: Methods<'Traffic'> = {
     handle: async ({ traffic }, request, caller) => {
       const { header, policies } = await traffic.listPolicies(parseListPolicies(request), caller);
       return { header, policies: policies.map(toPolicy) };
+    },
+  },
+  GetRollout: {
+    permission: { on: 'each', verb: 'read' },
+    errors: ['NO_LEADER'],
+    example: { service: 'web' },
+    handle: async ({ traffic }, request, caller) => {
+      const { header, policy, progress } = await traffic.getRollout(parseGetRollout(request), caller);
+      return { header, policy: policy && toPolicy(policy), progress };
     },
   },
   SetRemote: {
@@ -207,11 +224,18 @@ function toPolicy({ policy, ...record }: PolicyRecord): TrafficPolicy {
   assert(policy.kind !== 'remote', 'a remote cluster is listed as a service policy');
   return {
     ...record,
-    route: policy.kind === 'route' ? policy : undefined,
+    route: policy.kind === 'route' ? toRoute(policy) : undefined,
     tls: policy.kind === 'tls' ? policy : undefined,
     fallback: policy.kind === 'fallback' ? policy : undefined,
     failOpen: policy.kind === 'fail-open' ? policy : undefined,
+    warmUp: policy.kind === 'warm-up' ? policy : undefined,
+    zones: policy.kind === 'zones' ? policy : undefined,
   };
+}
+
+function toRoute({ guard, reviewAfterMs, shares }: RoutePolicy): Route {
+  const numbered = guard && { ...guard, state: guardStates.indexOf(guard.state) + 1 };
+  return { shares, reviewAfterMs, guard: numbered, ifRevision: undefined };
 }
 
 function toRemotes(result: ListRemotesResult): ListRemotesResponse {

@@ -12,6 +12,7 @@ import {
   specOf,
   statusOf,
   storedConditionOf,
+  warmUpMarkOf,
 } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ResolvedEndpoint } from './traffic-types.ts';
 
@@ -80,6 +81,7 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint, restoredAt
     drained,
     sinceRestore: restoredAt === undefined ? undefined : sinceRestore(meta, restoredAt),
     route: routeMarkOf(view),
+    warmUpPercent: warmUpMarkOf(view)?.percent,
     addressKey: addressKeyOf(endpoint),
     // The view belongs to the state, and is valid only until the next change.
     metadata: wanted.withMetadata === true ? metadata.map((entry) => Uint8Array.from(entry)) : undefined,

@@ -14,6 +14,7 @@ import {
   fallbackOf,
   policyOf,
   policyTableName,
+  warmUpMsOf,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
@@ -148,6 +149,11 @@ export class ClusterView {
   /** It also applies to the service's instances in remote clusters, whose own policy is not known here. */
   failOpenOf(name: ServiceName): FailOpen {
     return failOpenOf(this.#options.replica.state.table(policyTableName), name);
+  }
+
+  /** Remote instances have no warm-up here, so it is 0 for the query of another cluster. */
+  warmUpMsOf(query: PlacedService): number {
+    return this.isOwn(query.cluster ?? '') ? warmUpMsOf(this.#options.replica.state.table(policyTableName), query) : 0;
   }
 
   /** Whether there is nothing to call only because another cluster has not responded yet. */

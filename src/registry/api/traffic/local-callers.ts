@@ -34,6 +34,8 @@ const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs
 export class LocalCallers {
   readonly history: CallHistory;
   readonly window: CallWindow;
+  /** Gets the digests of each report that its sender may read. */
+  onReport: ((digests: readonly CallDigest[], identity: string) => void) | undefined;
   readonly #options: LocalCallersOptions;
   readonly #sources: (() => Iterable<Follower>)[] = [];
   /** The last report of each connection, oldest first. */
@@ -85,6 +87,7 @@ export class LocalCallers {
     const untilMs = nowMs + nextMs + lateMs;
     this.#reports.set(origin, { ...request, digests: digests.map(withoutDetails), holding, identity, untilMs });
     this.window.add(digests, key);
+    this.onReport?.(digests, identity);
     const caller = this.#believed(identity, request.name);
     this.history.add({ caller, identity: caller === '' ? identity : '' }, digests, request.intervalMs, key);
     return nextMs;

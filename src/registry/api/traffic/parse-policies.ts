@@ -19,6 +19,10 @@ import {
   checkReason,
   checkService,
 } from '../../../domain/limits/field-checks.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { areSteps, guardLimits, percentOf } from '../../../domain/routing/guarded-route.ts';
+import { checkIdentity } from '../access/parse-access.ts';
+import type { GuardRequest } from '../rollout/start-guard.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';
@@ -35,7 +39,16 @@ export function parseSetPolicy(bytes: Uint8Array): SetPolicyRequest {
   const namespace = checkedNamespace('namespace', values.namespace);
   if (service !== allServices || (values.fallback ?? values.fail_open) === undefined) checkService('service', service);
   checkReason('reason', reason);
-  return { namespace, service, policy: policyIn(values), reason };
+  const policy = policyIn(values);
+  const { guard, if_revision: ifRevision } = values.route?.values ?? {};
+  const isGuarded = guard !== undefined && policy.kind === 'route';
+  return { namespace, service, policy, reason, ifRevision, guard: isGuarded ? guardOf(guard, policy) : undefined };
+}
+
+export function parseGetRollout(bytes: Uint8Array): ServiceName {
+  const { namespace, service } = decodeRequest(tables.GetRolloutRequest, bytes).values;
+  checkService('service', service);
+  return { namespace: checkedNamespace('namespace', namespace), service };
 }
 
 export function parseSetRemote(bytes: Uint8Array): SetPolicyRequest {
@@ -78,14 +91,20 @@ export function parseListPolicies(bytes: Uint8Array): ListPoliciesRequest {
   return { namespace, service, history, ...freshness };
 }
 
-function policyIn({ fail_open: failOpen, fallback, route, tls }: Given): Policy {
-  const kinds = { route, tls, fallback, fail_open: failOpen };
+function policyIn({ fail_open: failOpen, fallback, route, tls, warm_up: warmUp, zones }: Given): Policy {
+  const kinds = { route, tls, fallback, fail_open: failOpen, warm_up: warmUp, zones };
   checkOneOf('policy', kinds);
   for (const [kind, given] of Object.entries(kinds)) {
     // Ignoring unknown fields would change the meaning of the policy.
     if ((given?.unknownFields ?? 0) > 0) throw invalidField(kind, 'has fields that this member does not know');
   }
   if (failOpen !== undefined) return { kind: 'fail-open', mode: failOpen.values.mode };
+  if (zones !== undefined) return { kind: 'zones', mode: zones.values.mode };
+  if (warmUp !== undefined) {
+    const { duration_ms: durationMs } = warmUp.values;
+    if (durationMs !== 0) checkRange('warm_up.duration_ms', durationMs, apiLimits.warmUpMsMin, apiLimits.warmUpMsMax);
+    return { kind: 'warm-up', durationMs };
+  }
   if (fallback !== undefined) return fallbackOf(fallback);
   return tls === undefined ? routeOf(route) : tlsOf(tls);
 }
@@ -112,9 +131,38 @@ function routeOf(route: Given['route']): RoutePolicy {
   }
   const sum = shares.reduce((all, { percent }) => all + percent, 0);
   if (sum > 100) throw invalidField('route.shares', `add up to ${sum} percent; lower them to 100 at most`);
-  const reviewAfterMs = route?.values.review_after_ms || apiLimits.routeReviewMsDefault;
+  // The route of a promotion is meant to stay until the next rollout.
+  const isPromotion = percentOf(shares, route?.values.guard?.values.version ?? '') === 100;
+  const reviewAfterMs =
+    route?.values.review_after_ms || (isPromotion ? apiLimits.routeReviewMsMax : apiLimits.routeReviewMsDefault);
   checkRange('route.review_after_ms', reviewAfterMs, apiLimits.routeReviewMsMin, apiLimits.routeReviewMsMax);
   return { kind: 'route', shares, reviewAfterMs: shares.length === 0 ? 0 : reviewAfterMs };
+}
+
+function guardOf(
+  { unknownFields, values }: NonNullable<NonNullable<Given['route']>['values']['guard']>,
+  { shares }: RoutePolicy,
+): GuardRequest {
+  const { reporters, steps, version } = values;
+  if (unknownFields > 0) throw invalidField('route.guard', 'has fields that this member does not know');
+  if (values.state || values.former.length || values.start_time_ms || values.evidence)
+    throw invalidField(
+      'route.guard',
+      'has state, former, start_time_ms or evidence, which members set; leave them out',
+    );
+  if (percentOf(shares, version) === 0)
+    throw invalidField('route.guard.version', 'must be a version that the route gives a share above 0');
+  for (const [i, identity] of reporters.entries()) checkIdentity(`route.guard.reporters[${i}]`, identity);
+  if (steps.length > 0 && !areSteps(steps))
+    throw invalidField('route.guard.steps', 'must be two or more rising percentages above 0 that end with 100');
+  if (steps.length > 0 && shares.length > 1)
+    throw invalidField(
+      'route.shares',
+      'must name only the version of a guard with steps; members add the former route',
+    );
+  const stepTimeMs = values.step_time_ms || guardLimits.stepTimeMsDefault;
+  checkRange('route.guard.step_time_ms', stepTimeMs, guardLimits.stepTimeMsMin, guardLimits.stepTimeMsMax);
+  return { version, reporters, steps, stepTimeMs, minCalls: values.min_calls || guardLimits.minCallsDefault };
 }
 
 function tlsOf({ values: { certificate, names, trust } }: NonNullable<Given['tls']>): TlsPolicy {

@@ -1,6 +1,9 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
-import { invalidField } from '../../../domain/errors.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { matchAll } from '../../../core/filter/compile-filter.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import type { Feature } from '../../../domain/feature-levels.ts';
 import { fitsShare } from '../../../domain/limits/reserve.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
@@ -11,35 +14,113 @@ import {
   encodePolicyCommand,
   isEmptyPolicy,
   policiesOf,
+  type PolicyCommand,
   policyHistory,
   policyKinds,
   policyOf,
   type PolicyRecord,
   policyTableName,
+  routeBefore,
+  type RoutePolicy,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { withGuard } from '../rollout/start-guard.ts';
+import type { ServiceView } from './service-view.ts';
 import { tableChange } from '../table-change.ts';
 import type { ListPoliciesRequest, SetPolicyRequest } from './traffic-types.ts';
 import type { Caller } from '../types.ts';
 
-/** Sets or removes a policy. For a route, it then marks the instances: repeating it completes another attempt. */
+interface PolicyParts {
+  readonly access: Access;
+  readonly replica: Replica;
+  readonly view: Pick<ServiceView, 'read'>;
+  readonly clock: Clock;
+}
+
+interface PolicyChange {
+  readonly existed: boolean;
+  readonly revision: number;
+}
+
+/** Of a guarded route, if others change the route at the same time. */
+const attemptsMax = 3;
+
+/** Sets or removes a policy. It then marks the instances, if they depend on it: repeating it completes an attempt. */
 export async function changePolicy(
-  { access, replica }: { readonly access: Access; readonly replica: Replica },
+  parts: PolicyParts,
   request: SetPolicyRequest,
   caller: Caller,
-): Promise<{ readonly existed: boolean; readonly revision: number }> {
+): Promise<PolicyChange & { readonly endedGuard: string }> {
+  const { replica } = parts;
   const { namespace, policy, reason, service } = request;
   const { actor, origin } = caller;
-  await (policy.kind === 'fail-open'
-    ? needFeature(replica, 'fail_open', 'fail-open')
-    : needFeature(replica, policy.kind, 'policies'));
+  await needFeature(replica, ...featureOf(request));
   if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkCapacity(replica.state, request, actor));
+  const written =
+    policy.kind === 'route' && (request.guard ?? request.ifRevision) !== undefined
+      ? await changeRouteIf(parts, request, policy, caller)
+      : await write(parts, request, { kind: 'set', namespace, service, policy }, caller);
+  const { existed } = written;
+  if (policy.kind !== 'route' && policy.kind !== 'warm-up') return { endedGuard: '', ...written };
+  const { revision } = await markDrained(
+    (body) => executeFor(caller, replica, { actor, origin, reason, requestId: '', body }),
+    request,
+  );
+  if (policy.kind !== 'route' || !existed) return { existed, revision, endedGuard: '' };
+  await replica.waitForRevision(written.revision);
+  const former = routeBefore(replica.state.table(policyTableName), request, written.revision)?.guard;
+  const hasEnded = former?.state === 'watching' && former.version !== request.guard?.version;
+  return { existed, revision, endedGuard: hasEnded ? former.version : '' };
+}
+
+function featureOf({ guard, ifRevision, policy }: SetPolicyRequest): [field: string, feature: Feature] {
+  const field = policy.kind.replace('-', '_');
+  if ((guard ?? ifRevision) !== undefined) return [guard ? 'route.guard' : 'route.if_revision', 'route-guard'];
+  if (policy.kind === 'warm-up' || policy.kind === 'zones') return [field, 'balancing-policies'];
+  return [field, policy.kind === 'fail-open' ? 'fail-open' : 'policies'];
+}
+
+/** A guard depends on the present route, so its change is conditional even if the request is not. */
+async function changeRouteIf(
+  parts: PolicyParts,
+  request: SetPolicyRequest,
+  route: RoutePolicy,
+  caller: Caller,
+): Promise<PolicyChange> {
+  const { access, clock, replica, view } = parts;
+  const { guard, ifRevision, namespace, service } = request;
+  const hasInstances = (version: string): boolean =>
+    view
+      .read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll })
+      .set.registered.some((each) => each.version === version);
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    await replica.readBarrier();
+    // The errors below reveal the present route.
+    access.check('SetPolicy', caller, () => [serviceTarget(request)]);
+    const present = policyOf(replica.state.table(policyTableName), 'route', request);
+    const revision = present?.revision ?? 0;
+    if (ifRevision !== undefined && ifRevision !== revision) break;
+    const policy = guard ? withGuard(route, guard, { present, hasInstances, nowMs: clock.wallMs() }) : route;
+    const result = await write(parts, request, { kind: 'set-if', namespace, service, policy, revision }, caller);
+    if (result.existed) return { existed: present !== undefined, revision: result.revision };
+  }
+  const message = `the route of ${service} has changed meanwhile; read it, and decide again`;
+  throw new RollcallError('CHANGED_MEANWHILE', message, { field: 'route.if_revision' });
+}
+
+async function write(
+  { access, replica }: PolicyParts,
+  request: SetPolicyRequest,
+  command: PolicyCommand,
+  caller: Caller,
+): Promise<PolicyChange> {
+  const { policy, reason, service } = request;
   const isRemote = policy.kind === 'remote';
   const target = isRemote ? service : serviceTarget(request);
   const result = await writeAllowed(access, replica, {
-    body: tableChange(policyTableName, encodePolicyCommand({ kind: 'set', namespace, service, policy }), policy.kind),
+    body: tableChange(policyTableName, encodePolicyCommand(command), policy.kind),
     caller,
     reason,
     requestId: '',
@@ -50,13 +131,7 @@ export async function changePolicy(
     },
   });
   if (result.kind !== 'table-changed') throw new InvariantError(`SetPolicy answered with ${result.kind}`);
-  const { existed } = decodePolicyResult(result.result);
-  if (policy.kind !== 'route') return { existed, revision: result.revision };
-  const { revision } = await markDrained(
-    (body) => executeFor(caller, replica, { actor, origin, reason, requestId: '', body }),
-    request,
-  );
-  return { existed, revision };
+  return { existed: decodePolicyResult(result.result).existed, revision: result.revision };
 }
 
 /** The policies of one service, its history, or the policies of all services that the caller sees. */

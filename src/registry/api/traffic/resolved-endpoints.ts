@@ -2,7 +2,7 @@ import { must } from '../../../base/assert.ts';
 import type { CallableSet } from '../../../domain/routing/callable-set.ts';
 import { type ChoiceOptions, chooseInstances } from '../../../domain/routing/choose-instances.ts';
 import { calledNow } from '../../../domain/routing/fallback.ts';
-import { millionths, routingAnswer, type RoutingTarget } from '../../../domain/routing/routing.ts';
+import { hasPlannedShares, millionths, routingAnswer, type RoutingTarget } from '../../../domain/routing/routing.ts';
 import type { Candidate } from './candidate.ts';
 import type { RoutedEndpoint } from './traffic-types.ts';
 
@@ -16,7 +16,8 @@ const zonesMax = 4;
 export function resolvedEndpoints(set: CallableSet<Candidate>, options: ChoiceOptions): RoutedEndpoint[] {
   if (set.instances.length === 0) return [];
   const { countMax, zone } = options;
-  const chosen = chooseInstances({ parts: calledNow(set.parts) }, options);
+  const shares = hasPlannedShares(set) ? wholeAnswer(set, zone) : undefined;
+  const chosen = chooseInstances({ parts: calledNow(set.parts) }, shares ? { shares, ...options } : options);
   const endpoints =
     chosen.length < countMax
       ? wholeAnswer(set, zone)

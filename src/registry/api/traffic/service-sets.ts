@@ -1,7 +1,12 @@
 import { type CallableSet, callableSet, filteredSet } from '../../../domain/routing/callable-set.ts';
 import { countCallable } from '../../../domain/routing/fallback.ts';
 import { matchAll } from '../../../core/filter/compile-filter.ts';
-import { failOpenChangedAt, failOpenOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
+import {
+  answerPoliciesChangedAt,
+  failOpenOf,
+  policyTableName,
+  zonesOf,
+} from '../../../core/state-machine/tables/policy-table.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
@@ -18,7 +23,7 @@ export interface ServiceSet {
   readonly registered: number;
   /** Includes the missing instances that pass and are called. */
   readonly callable: number;
-  /** The last change of the service or of a fail-open policy. It is equal on all members, and never decreases. */
+  /** The last change of the service or of a policy for fail-open, warm-up or zones. It is equal on all members, and never decreases. */
   readonly revision: number;
 }
 
@@ -64,7 +69,7 @@ export class ServiceSets {
     const isFull = failOpenOf(policies, query).mode === 'full';
     const isEmpty = summary?.service !== service;
     const revision = Math.max(
-      failOpenChangedAt(policies),
+      answerPoliciesChangedAt(policies),
       isEmpty ? leftAt(state, namespace, service) : summary.modifyRevision,
       isFull ? missingRevision(state, query) : 0,
     );
@@ -87,7 +92,7 @@ export class ServiceSets {
     const all = [...byId.values(), ...missing.values()];
     const set =
       query.matcher.key === ''
-        ? callableSet(all, failOpen)
+        ? callableSet(all, failOpen, zonesOf(state.table(policyTableName), query))
         : filteredSet(this.of(state, { ...query, matcher: matchAll }).set, all);
     return {
       set,

@@ -1,6 +1,6 @@
 import type { AppliedTurn, Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { failOpenChangedAt, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
+import { answerPoliciesChangedAt, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import { type ServiceSet, ServiceSets, type SetQuery } from './service-sets.ts';
 import {
   countMissing,
@@ -61,7 +61,7 @@ export class ServiceView {
     const since = this.#notifiedTo;
     this.#notifiedTo = state.position.revision;
     const before = this.#policyRevision;
-    this.#policyRevision = failOpenChangedAt(state.table(policyTableName));
+    this.#policyRevision = answerPoliciesChangedAt(state.table(policyTableName));
     if (this.#listeners.size === 0) return;
     const table = state.table(missingTableName);
     const missing = missingChangedSince(table, since);

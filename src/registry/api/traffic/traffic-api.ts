@@ -9,6 +9,9 @@ import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { ChecksReport, HealthReport, HealthReports } from '../../health/types.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { policyOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
+import { GuardedCalls } from '../rollout/guarded-calls.ts';
+import { Guards } from '../rollout/guards.ts';
 import { Admission } from '../admission.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
@@ -45,6 +48,7 @@ import type {
   DrainRequest,
   ExplainResult,
   ExplainRequest,
+  GetRolloutResponse,
   ListPoliciesResponse,
   ListPoliciesRequest,
   ListRemotesResult,
@@ -89,6 +93,7 @@ export class TrafficApi {
   readonly outages: ServiceOutages;
   readonly inventory: Inventory;
   readonly recentCalls: RecentCalls;
+  readonly guards: Guards;
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
@@ -108,6 +113,9 @@ export class TrafficApi {
     this.#map = new CallMap(replica, options.callers, options.clock);
     this.#stats = new CallStats(replica, options.callers.history);
     this.recentCalls = new RecentCalls(replica, options.callers.window, this.follows, options.clock);
+    const calls = new GuardedCalls(replica);
+    options.callers.onReport = (digests, identity) => calls.add(digests, identity);
+    this.guards = new Guards({ replica, view: options.view, calls });
     this.inventory = new Inventory(options);
     this.#recent = new RecentCallers(replica, options.clock);
     this.noteLookup = this.#recent.note;
@@ -213,8 +221,18 @@ export class TrafficApi {
   setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse> {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
-      const { existed, revision } = await changePolicy(this.#options, request, caller);
-      return { header: writeHeader(replica, revision), existed };
+      const { endedGuard, existed, revision } = await changePolicy(this.#options, request, caller);
+      return { header: writeHeader(replica, revision), existed, endedGuard };
+    });
+  }
+
+  getRollout(name: ServiceName, caller: Caller): Promise<GetRolloutResponse> {
+    const { replica } = this.#options;
+    return this.#read('GetRollout', name, linearizable, caller, async () => {
+      const header = readHeader(replica, 'linearizable');
+      const policy = policyOf(replica.state.table(policyTableName), 'route', name);
+      const progress = policy?.policy.guard?.state === 'watching' ? await this.guards.progressOf(policy) : undefined;
+      return { header, policy, progress };
     });
   }
 

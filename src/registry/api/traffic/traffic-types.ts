@@ -6,6 +6,7 @@ import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/po
 import type { Freshness } from '../fresh-state.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Header, WithHeader } from '../types.ts';
+import type { GuardRequest } from '../rollout/start-guard.ts';
 import type * as wire from '../../../gen/responses.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {
@@ -96,9 +97,16 @@ export interface SetPolicyRequest extends ServiceName {
   /** An empty one removes the policy of its kind. */
   readonly policy: Policy;
   readonly reason: string;
+  /** Only with a route. */
+  readonly guard?: GuardRequest | undefined;
+  readonly ifRevision?: number | undefined;
 }
 
-export type SetPolicyResponse = UndrainResponse;
+export type SetPolicyResponse = WithHeader<wire.SetPolicyResponse>;
+
+export interface GetRolloutResponse extends Omit<WithHeader<wire.GetRolloutResponse>, 'policy'> {
+  readonly policy: PolicyRecord | undefined;
+}
 
 /** The service '' stands for all services of all namespaces. */
 export interface ListPoliciesRequest extends ServiceName, Freshness {

@@ -1,5 +1,5 @@
 import { supportedLevels } from '../../../../src/domain/feature-levels.ts';
-import { composeServices } from '../../../../src/server/member-services.ts';
+import { composeServices, type MemberServices } from '../../../../src/server/member-services.ts';
 import { MemoryCluster } from '../../doubles/memory-cluster.ts';
 import type { ServingProcess } from '../../simulator/wire/serving-process.ts';
 import type { VirtualNetwork } from './virtual-network.ts';
@@ -9,6 +9,7 @@ const tickMs = 5;
 /** Real members that serve the gRPC API on a virtual network. */
 export class VirtualCluster {
   readonly addresses: readonly string[];
+  readonly services = new Map<string, MemberServices>();
   readonly #net: VirtualNetwork;
   readonly #cluster: MemoryCluster;
   readonly #frontEnds = new Map<string, ServingProcess>();
@@ -28,7 +29,11 @@ export class VirtualCluster {
   private constructor(net: VirtualNetwork, ids: readonly string[], seed: number) {
     this.addresses = ids.map((id) => `${id}:2`);
     this.#net = net;
-    this.#cluster = new MemoryCluster({ ids, seed });
+    this.#cluster = new MemoryCluster({
+      ids,
+      seed,
+      leaderTasks: (parts, id) => this.services.get(id)?.health.leaderTasks(parts) ?? [],
+    });
     net.clock.setTimer(tickMs, () => this.#tick());
   }
 
@@ -39,7 +44,7 @@ export class VirtualCluster {
   async startMember(id: string): Promise<void> {
     await this.#cluster.start(id);
     const { clock = this.#cluster.clock, fatal } = this.#cluster.member(id);
-    const { registry, cluster, traffic, config, locks } = composeServices({
+    const services = composeServices({
       version: 'test',
       replica: this.#cluster.replica(id),
       clock,
@@ -49,6 +54,8 @@ export class VirtualCluster {
       limits: { callsInFlightMax: 2_048, watchesPerConnectionMax: 1_000, watchBacklogBytesMax: 2 ** 24 },
       onFatal: (error) => fatal.push(error),
     });
+    this.services.set(id, services);
+    const { registry, cluster, traffic, config, locks } = services;
     this.#frontEnds.set(id, this.#net.serve(`${id}:2`, { registry, cluster, traffic, config, locks }));
   }
 
@@ -59,6 +66,7 @@ export class VirtualCluster {
   kill(id: string): void {
     this.#frontEnds.get(id)?.kill();
     this.#cluster.kill(id);
+    this.services.delete(id);
   }
 
   /** Suspends the member's timers and replication. Its connections stay open. */

@@ -1,0 +1,142 @@
+import { peerMessage } from '../../../base/encoding/peer-message.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import { warmUpMarkOf } from '../../../core/state-machine/codecs/view-codec.ts';
+import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { policyOf, policyTableName, warmUpMsOf } from '../../../core/state-machine/tables/policy-table.ts';
+import {
+  type CallTally,
+  latencyBuckets,
+  latencyOf,
+  mergeTallies,
+  noLatency,
+  noTally,
+} from '../../../domain/latency.ts';
+import { guardLimits } from '../../../domain/routing/guarded-route.ts';
+import * as wire from '../../../gen/peer-queries.ts';
+import type { CallDigest, InstanceTally } from '../traffic/map-types.ts';
+import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
+import { addSides, noSide, type Side } from './comparison.ts';
+
+/** The calls to a guarded service that have not been compared yet. */
+export interface ServiceCalls {
+  readonly target: string;
+  /** Identifies the guard. */
+  readonly startTimeMs: number;
+  readonly canary: Side;
+  readonly others: Side;
+  readonly reporters: readonly string[];
+}
+
+/** Of one response, which then has less than 1 MiB. The others come first in the next one. */
+const servicesMax = 250;
+/** Keeps the sums of all members exact. */
+const callsMax = 2 ** 40;
+
+const max = { services: servicesMax, reporters: guardLimits.reportersMax, counts: latencyBuckets };
+const messages: PeerQuery<wire.GuardedCallsRequest, wire.GuardedCallsResponse> = {
+  query: peerMessage('guarded calls request', {
+    write: wire.writeGuardedCallsRequest,
+    read: wire.readGuardedCallsRequest,
+  }),
+  response: peerMessage('guarded calls', {
+    write: wire.writeGuardedCallsResponse,
+    read: (reader) => wire.readGuardedCallsResponse(reader, max),
+  }),
+};
+
+/** Keeps this member's reports about guarded services until the leader takes them, so each counts at most once. */
+export class GuardedCalls {
+  readonly #replica: Replica;
+  readonly #services = new Map<string, ServiceCalls>();
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+    replica.onQuery('guarded-calls', async () => {
+      const services = [...this.#services.values()].slice(0, servicesMax);
+      for (const { target } of services) this.#services.delete(target);
+      return messages.response.encode({ services });
+    });
+  }
+
+  /** Records one report. */
+  add(digests: readonly CallDigest[], identity: string): void {
+    const { state } = this.#replica;
+    const table = state.table(policyTableName);
+    for (const digest of table.count('route') === 0 ? [] : digests) {
+      const { target, version } = digest;
+      const [namespace = '', service = ''] = target.split('/');
+      const { guard, shares = [] } = policyOf(table, 'route', { namespace, service })?.policy ?? {};
+      if (guard?.state !== 'watching' || (guard.reporters.length > 0 && !guard.reporters.includes(identity))) continue;
+      // A version that was rolled back is no measure.
+      if (shares.some((share) => share.version === version && share.percent === 0)) continue;
+      const side = sideOf(digest, state, { namespace, service });
+      const { startTimeMs } = guard;
+      const [canary, others] = version === guard.version ? [side, noSide] : [noSide, side];
+      const known = this.#services.get(target);
+      const sum = addCalls(known?.startTimeMs === startTimeMs ? known : undefined, {
+        target,
+        startTimeMs,
+        canary,
+        others,
+        reporters: canary.calls > 0 ? [identity] : [],
+      });
+      if (sum.canary.calls + sum.others.calls <= callsMax) this.#services.set(target, sum);
+    }
+  }
+
+  /** Takes the calls from all members that respond. */
+  async takeAll(): Promise<ServiceCalls[]> {
+    const responses = await requestAll(this.#replica, 'guarded-calls', messages, {});
+    const sideIn = (side: wire.GuardedSide | undefined): Side => ({
+      ...(side ?? noSide),
+      latency: side?.latency ?? noLatency,
+    });
+    return responses
+      .flatMap(({ response }) => response?.services ?? [])
+      .map((each) => ({ ...each, canary: sideIn(each.canary), others: sideIn(each.others) }));
+  }
+}
+
+export function addCalls(known: ServiceCalls | undefined, more: ServiceCalls): ServiceCalls {
+  if (known === undefined) return more;
+  return {
+    ...known,
+    canary: addSides(known.canary, more.canary),
+    others: addSides(known.others, more.others),
+    reporters: addReporters(known.reporters, more.reporters),
+  };
+}
+
+export function addReporters(known: readonly string[], more: readonly string[]): string[] {
+  return [...new Set([...known, ...more])].slice(0, guardLimits.reportersMax);
+}
+
+/** Leaves out the calls to other clusters, and those that found no instance. */
+function sideOf(digest: CallDigest, state: Registry, name: ServiceName): Side {
+  const { instances = [], latency = noLatency, version } = digest;
+  const sum = (includes: (instance: InstanceTally) => boolean): CallTally =>
+    instances.filter(includes).reduce<CallTally>(mergeTallies, noTally);
+  const isRemote = ({ id }: InstanceTally): boolean => id.includes('/');
+  const hasWarmUp = warmUpMsOf(state.table(policyTableName), name) > 0;
+  const warming = sum(({ id }) => {
+    const view = hasWarmUp ? state.view(name.namespace, name.service, id) : undefined;
+    return view !== undefined && warmUpMarkOf(view) !== undefined;
+  });
+  // Without a version, only an id shows that a call has reached an instance.
+  const local = version === '' ? sum((each) => !isRemote(each)) : without({ ...digest, latency }, sum(isRemote));
+  const { calls, errors } = local;
+  return {
+    calls,
+    errors: Math.min(errors, calls),
+    clientErrors: Math.max(0, Math.min(digest.clientErrors, calls - errors)),
+    warmingCalls: warming.calls,
+    latency: without(local, warming).latency,
+  };
+}
+
+function without(all: CallTally, part: CallTally): CallTally {
+  if (part.calls === 0) return all;
+  const countAt = ({ latency }: CallTally, bucket: number): number => latency.counts[bucket - latency.first] ?? 0;
+  const latency = latencyOf((bucket) => Math.max(0, countAt(all, bucket) - countAt(part, bucket)));
+  return { ...all, calls: all.calls - part.calls, errors: all.errors - part.errors, latency };
+}

@@ -1,0 +1,190 @@
+import { peerMessage } from '../../../base/encoding/peer-message.ts';
+import { matchAll } from '../../../core/filter/compile-filter.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
+import { markDrained } from '../../../core/replica/mark-drained.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import {
+  encodePolicyCommand,
+  policiesOf,
+  policyOf,
+  type PolicyRecord,
+  policyTableName,
+  type RoutePolicy,
+} from '../../../core/state-machine/tables/policy-table.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { type Guard, guardLimits, stepRoute } from '../../../domain/routing/guarded-route.ts';
+import * as wire from '../../../gen/peer-queries.ts';
+import type { RolloutProgress } from '../../../gen/responses.ts';
+import { serviceTarget } from '../allowed-commands.ts';
+import type { ServiceView } from '../traffic/service-view.ts';
+import { Comparison, noCalls, noSide } from './comparison.ts';
+import { addCalls, addReporters, type GuardedCalls, type ServiceCalls } from './guarded-calls.ts';
+import { type Capacity, capacityOf, forcedRetries, verdictOf } from './verdict.ts';
+
+export interface GuardsOptions {
+  readonly replica: Replica;
+  readonly view: Pick<ServiceView, 'read'>;
+  readonly calls: GuardedCalls;
+}
+
+/** A route with a guard that is watching, and the leader's findings about it. */
+interface Watched {
+  readonly record: PolicyRecord<RoutePolicy>;
+  readonly guard: Guard;
+  readonly comparison: Comparison;
+  reporters: readonly string[];
+  /** Rounds since the last comparison. */
+  quietRounds: number;
+}
+
+/** As often as the libraries report. */
+const roundMs = 5_000;
+const quietRoundsMax = 3;
+
+const requestMessage = peerMessage('rollout request', {
+  write: wire.writeRolloutRequest,
+  read: wire.readRolloutRequest,
+});
+const responseMessage = peerMessage('rollout', {
+  write: wire.writeRolloutResponse,
+  read: (reader) => wire.readRolloutResponse(reader, { reporters: guardLimits.reportersMax }),
+});
+const unknownProgress: RolloutProgress = {
+  verdict: 'undecided',
+  detail: 'the leader has not reported on this step',
+  stepMs: 0,
+  stepCalls: 0,
+  canary: noCalls,
+  others: noCalls,
+  slowUs: 0,
+  revealedErrors: 0,
+  reporters: [],
+};
+
+/** Judges guarded versions on the leader, and rolls back bad ones. A new leader begins without evidence. */
+export class Guards {
+  readonly #options: GuardsOptions;
+  /** By `namespace/service`; undefined: this member does not lead. */
+  #watched: Map<string, Watched> | undefined;
+
+  constructor(options: GuardsOptions) {
+    this.#options = options;
+    options.replica.onQuery('rollout', async (_from, bytes) => {
+      const { revision, target } = requestMessage.decode(bytes);
+      const [namespace = '', service = ''] = target.split('/');
+      const record = policyOf(options.replica.state.table(policyTableName), 'route', { namespace, service });
+      return responseMessage.encode({ progress: record?.revision === revision ? this.findings(record) : undefined });
+    });
+  }
+
+  /** Requests the findings about a guarded route from the leader. */
+  async progressOf(record: PolicyRecord): Promise<RolloutProgress> {
+    const { replica } = this.#options;
+    const { leader } = replica.status();
+    const request = requestMessage.encode({ target: serviceTarget(record), revision: record.revision });
+    const response = leader === '' ? undefined : await replica.request(leader, 'rollout', request);
+    return responseMessage.responseIn(response)?.progress ?? unknownProgress;
+  }
+
+  /** Undefined unless this member leads, and the route's guard is watching. */
+  findings(record: PolicyRecord<RoutePolicy>): RolloutProgress | undefined {
+    const watched = this.#watch(record);
+    if (watched === undefined) return undefined;
+    const { comparison, guard, quietRounds, reporters } = watched;
+    const { canary, others, revealedRate, slowUs, step } = comparison;
+    return {
+      ...verdictOf(comparison, guard, this.#capacity(record, guard), quietRounds >= quietRoundsMax),
+      stepMs: Math.round(step.ms),
+      stepCalls: step.calls,
+      canary,
+      others,
+      slowUs,
+      revealedErrors: Math.round(revealedRate * 1_000_000),
+      reporters,
+    };
+  }
+
+  leaderTask(context: LeaderTaskContext): LeaderTask {
+    let [lastTick, isBusy] = [0, false];
+    return {
+      lead: () => (this.#watched = new Map()),
+      follow: () => (this.#watched = undefined),
+      applied: () => undefined,
+      tick: (nowTick) => {
+        if (this.#watched === undefined || isBusy || (nowTick - lastTick) * context.tickMs < roundMs) return;
+        [lastTick, isBusy] = [nowTick, true];
+        this.#round(context)
+          .catch((error: unknown) => {
+            // The evidence stays, so the next round tries again.
+            if (!(error instanceof RollcallError)) throw error;
+          })
+          .finally(() => (isBusy = false));
+      },
+    };
+  }
+
+  /** Brings the findings up to date with the route. */
+  #watch(record: PolicyRecord<RoutePolicy>): Watched | undefined {
+    const { guard } = record.policy;
+    if (this.#watched === undefined || guard?.state !== 'watching') return undefined;
+    const known = this.#watched.get(serviceTarget(record));
+    if (known?.record.revision === record.revision) return known;
+    const isSame = known?.guard.startTimeMs === guard.startTimeMs && known.guard.version === guard.version;
+    const watched = isSame
+      ? { ...known, record, guard }
+      : { record, guard, comparison: new Comparison(), reporters: [], quietRounds: 0 };
+    watched.comparison.nextStep();
+    this.#watched.set(serviceTarget(record), watched);
+    return watched;
+  }
+
+  #watchAll(): Watched[] {
+    const routes = policiesOf(this.#options.replica.state.table(policyTableName), 'route');
+    const all = [...routes].flatMap((record) => this.#watch(record) ?? []);
+    this.#watched &&= new Map(all.map((each) => [serviceTarget(each.record), each]));
+    return all;
+  }
+
+  #capacity({ namespace, service }: ServiceName, { version }: Guard): Capacity {
+    const { set } = this.#options.view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
+    return capacityOf(set, version);
+  }
+
+  async #round({ propose }: LeaderTaskContext): Promise<void> {
+    if (this.#watchAll().length === 0) return;
+    const taken = new Map<string, ServiceCalls>();
+    for (const each of await this.#options.calls.takeAll()) {
+      const key = `${each.target} ${each.startTimeMs}`;
+      taken.set(key, addCalls(taken.get(key), each));
+    }
+    const bad = this.#watchAll().flatMap((watched) => {
+      const evidence = this.#judge(watched, taken.get(`${serviceTarget(watched.record)} ${watched.guard.startTimeMs}`));
+      return evidence === undefined ? [] : { evidence, ...watched };
+    });
+    for (const { evidence, guard, record, reporters } of bad) {
+      const { namespace, revision, service } = record;
+      const policy: RoutePolicy = {
+        ...record.policy,
+        shares: stepRoute(guard.former, guard.version, 0),
+        guard: { ...guard, state: 'rolled-back', evidence: `${evidence}; reported by ${reporters.join(', ')}` },
+      };
+      // The condition makes a change by hand win, and a second leader's rollback void.
+      const command = encodePolicyCommand({ kind: 'set-if', namespace, service, policy, revision });
+      await propose({ kind: 'change-table', table: policyTableName, command }, `rolled back: ${evidence}`);
+      await markDrained((body) => propose(body, 'a version was rolled back'), record);
+    }
+  }
+
+  /** Returns the reason for a rollback, if there is one. */
+  #judge(watched: Watched, calls: ServiceCalls | undefined): string | undefined {
+    const { comparison, guard, record } = watched;
+    const { canary = noSide, others = noSide, reporters = [] } = calls ?? {};
+    const capacity = this.#capacity(record, guard);
+    const isCompared = comparison.add({ canary, others, ms: roundMs }, forcedRetries(capacity));
+    watched.quietRounds = isCompared ? 0 : watched.quietRounds + 1;
+    watched.reporters = addReporters(watched.reporters, reporters);
+    const { detail, verdict } = verdictOf(comparison, guard, capacity, false);
+    return verdict === 'failing' && capacity.others > 0 ? detail : undefined;
+  }
+}

@@ -1,0 +1,52 @@
+import {
+  type PolicyRecord,
+  policyTableLimits,
+  type RoutePolicy,
+} from '../../../core/state-machine/tables/policy-table.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import {
+  formerRoute,
+  type Guard,
+  percentOf,
+  stepRoute,
+  type VersionShare,
+} from '../../../domain/routing/guarded-route.ts';
+
+/** The fields of a guard that a client sets. */
+export type GuardRequest = Omit<Guard, 'evidence' | 'former' | 'startTimeMs' | 'state'>;
+
+interface Context {
+  readonly present: PolicyRecord<RoutePolicy> | undefined;
+  readonly hasInstances: (version: string) => boolean;
+  /** Unix ms. */
+  readonly nowMs: number;
+}
+
+/** Adds a guard to a route. It continues the present one, if that watches the same version. */
+export function withGuard(route: RoutePolicy, request: GuardRequest, context: Context): RoutePolicy {
+  const { steps, version } = request;
+  const { nowMs, present } = context;
+  const before = present?.policy.guard;
+  const continued = before?.state === 'watching' && before.version === version ? before : undefined;
+  const former = continued?.former ?? fitting(formerRoute(present?.policy, version), context);
+  const percent = percentOf(route.shares, version);
+  const guard: Guard = {
+    ...request,
+    state: percent === 100 ? 'promoted' : 'watching',
+    former,
+    // It also tells a guard from its predecessor, whatever the clocks say.
+    startTimeMs: continued?.startTimeMs ?? Math.max(Math.floor(nowMs), (before?.startTimeMs ?? 0) + 1),
+    evidence: '',
+  };
+  return { ...route, guard, shares: steps.length === 0 ? route.shares : stepRoute(former, version, percent) };
+}
+
+/** Each rollback adds a zero. The oldest ones make way for the new version, once they exclude no instance. */
+function fitting(former: VersionShare[], { hasInstances }: Context): VersionShare[] {
+  if (former.length < policyTableLimits.sharesMax) return former;
+  const isWhole = former.reduce((sum, { percent }) => sum + percent, 0) === 100;
+  const unused = former.findLast(({ percent, version }) => percent === 0 && (isWhole || !hasInstances(version)));
+  if (unused !== undefined) return former.filter((share) => share !== unused);
+  const problem = `needs a place in the present route, which names ${former.length} other versions`;
+  throw invalidField('route.guard.version', `${problem}; first set a route with fewer`);
+}

@@ -1,0 +1,75 @@
+// Turns a comparison into the verdict about a step, with its reason.
+import { formatAge } from '../../../base/text/duration.ts';
+import { counted } from '../../../base/text/quantities.ts';
+import { type CallableSet, type Choosable, isCallable } from '../../../domain/routing/callable-set.ts';
+import type { Guard } from '../../../domain/routing/guarded-route.ts';
+import type { ComparedCalls, RolloutProgress } from '../../../gen/responses.ts';
+import type { Comparison, Symptom } from './comparison.ts';
+
+export type Verdict = Pick<RolloutProgress, 'detail' | 'verdict'>;
+
+/** The callable instances on each side. `others` counts only versions that the route gives calls. */
+export interface Capacity {
+  readonly canary: number;
+  readonly warming: number;
+  readonly others: number;
+}
+
+/** The attempts of one call, as in the libraries and the gateway. */
+const attemptsMax = 3;
+
+export function capacityOf({ instances }: CallableSet<Choosable>, version: string): Capacity {
+  const callable = instances.filter(isCallable);
+  const own = callable.filter((each) => each.version === version);
+  return {
+    canary: own.length,
+    warming: own.filter(({ warmUpPercent }) => warmUpPercent !== undefined).length,
+    others: callable.filter((each) => each.version !== version && each.route?.percent !== 0).length,
+  };
+}
+
+/**
+ * A call that has failed at all other instances is retried at the canary, whatever its share. If the request itself is
+ * at fault, the canary would then seem to fail far more often.
+ */
+export function forcedRetries({ canary, others }: Capacity): number {
+  return Math.min(canary, Math.max(0, attemptsMax - others)) / Math.max(1, others);
+}
+
+/** @param isQuiet There were no calls to compare lately. */
+export function verdictOf(comparison: Comparison, guard: Guard, capacity: Capacity, isQuiet: boolean): Verdict {
+  const failing = comparison.worst('failing', ['errors', 'slowCalls']);
+  if (failing !== undefined) return { verdict: 'failing', detail: symptomText(comparison, failing) };
+  if (comparison.worst('failing', ['clientErrors']) !== undefined)
+    return { verdict: 'rejecting', detail: symptomText(comparison, 'clientErrors') };
+  if (capacity.canary === 0) return { verdict: 'undecided', detail: 'the version has no callable instance' };
+  const suspect = comparison.worst('suspect', ['errors', 'slowCalls', 'clientErrors']);
+  if (suspect !== undefined) return { verdict: 'suspect', detail: symptomText(comparison, suspect) };
+  const [ms, calls] = [guard.stepTimeMs - comparison.step.ms, guard.minCalls - comparison.step.calls];
+  if (ms <= 0 && calls <= 0) return { verdict: 'passed', detail: 'it is no worse than the other versions' };
+  const lacking = [ms > 0 && formatAge(Math.max(ms, 1_000)), calls > 0 && counted(calls, 'call')].filter(Boolean);
+  const detail = obstacleOf(comparison, guard, capacity, isQuiet) ?? `the step needs another ${lacking.join(' and ')}`;
+  return { verdict: 'undecided', detail };
+}
+
+function obstacleOf({ isOutage }: Comparison, guard: Guard, capacity: Capacity, isQuiet: boolean): string | undefined {
+  if (capacity.others === 0) return 'no other version has a callable instance and a share, so none can be compared';
+  if (isQuiet) {
+    const who = guard.reporters.length > 0 ? "the guard's reporters" : 'the libraries and the gateway';
+    return `too few calls are reported for a comparison; only those of ${who} count`;
+  }
+  if (isOutage) return 'the other versions fail most calls, so this time does not count';
+  return capacity.warming === capacity.canary ? 'its instances still warm up' : undefined;
+}
+
+function symptomText({ canary, others, slowUs }: Comparison, symptom: Symptom): string {
+  const what = {
+    errors: 'failed',
+    slowCalls: `took over ${Number((slowUs / 1_000).toPrecision(2))} ms`,
+    clientErrors: 'were rejected as client errors',
+  }[symptom];
+  const whole = (side: ComparedCalls): number => (symptom === 'slowCalls' ? side.timedCalls : side.calls);
+  const percent = (side: ComparedCalls): string =>
+    `${Number(((100 * side[symptom]) / (whole(side) || 1)).toFixed(1))}%`;
+  return `${canary[symptom]} of its ${whole(canary)} calls ${what} (${percent(canary)}), and ${percent(others)} in the other versions`;
+}
