@@ -29,6 +29,8 @@ import { addDiscoverCommand, addServicesCommand } from './registry/read-commands
 import { addRegisterCommand } from './registry/register-command.ts';
 import { addResolveCommand } from './registry/resolve-command.ts';
 import { addRoleCommand } from './access/role-command.ts';
+import { addPolicyCommand } from './registry/policy-command.ts';
+import { addRolloutCommand } from './registry/rollout-command.ts';
 import { addRouteCommand } from './registry/route-command.ts';
 import { addSecureCommand } from './registry/secure-command.ts';
 import { addRunCommand } from './run/run-command.ts';
@@ -65,7 +67,9 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   map: addMapCommand,
   hosts: addHostsCommand,
   drain: addDrainCommand,
+  policy: addPolicyCommand,
   route: addRouteCommand,
+  rollout: addRolloutCommand,
   'fail-open': addFailOpenCommand,
   fallback: addFallbackCommand,
   secure: addSecureCommand,

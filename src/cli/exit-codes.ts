@@ -11,6 +11,8 @@ export const exitCodes = {
   unavailable: 5,
   conflict: 6,
   timeout: 7,
+  rolledBack: 8,
+  interrupted: 130,
 } as const;
 
 /** Error reasons specific to the CLI; docs/reference/json.md lists them. */

@@ -1,4 +1,5 @@
 import { failOpenModes } from '../domain/routing/callable-set.ts';
+import { zoneModes } from '../domain/routing/zone-loads.ts';
 import { policies } from '../domain/balance/balancer.ts';
 import { misspelt } from '../base/text/nearest-name.ts';
 import { ClientError } from './client-error.ts';
@@ -352,13 +353,21 @@ export const checkArguments = {
       'shares',
     ),
     tls: objectOf({ trust: text, certificate: text, names: texts }, 'trust'),
+    guard: objectOf(
+      { version: text, reporters: texts, steps: listOf(whole), stepTimeMs: whole, minCalls: whole },
+      'version',
+    ),
+    ifRevision: whole,
     failOpen: oneOf(...failOpenModes),
+    warmUpMs: whole,
+    zones: oneOf(...zoneModes),
     fallback: objectOf({ clusters: texts, atLeast: whole }, 'clusters'),
     reason: text,
     signal,
   }),
   remote: objectOf({ servers: texts, ca: text, gateway: text }, 'servers'),
   setRemote: objectOf({ reason: text, signal }),
+  rollout: objectOf({ namespace: text, signal }),
   listPolicies: objectOf({ ...reading, service: text, history: flag }),
   map: objectOf({ namespace: text, service: text, windowMs: whole, signal }),
   problems: objectOf({ namespace: text, service: text, signal }),

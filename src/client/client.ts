@@ -53,9 +53,9 @@ import { StreamLanes } from './connection/stream-lanes.ts';
 import { backgroundClock } from './tracing/background.ts';
 import { CallReporter } from './tracing/call-reporter.ts';
 import { ClientSpans, endRegistrySpan } from './tracing/client-spans.ts';
-import { readCallStats, readMap } from './traffic/call-map.ts';
+import { readCallStats, readMap, reportSender } from './traffic/call-map.ts';
 import { listDrains, listHosts, searchInstances } from './traffic/inventory.ts';
-import { listPolicies, setPolicy } from './traffic/policies.ts';
+import { getRollout, listPolicies, setPolicy } from './traffic/policies.ts';
 import { listRemotes, setRemote } from './traffic/remotes.ts';
 import * as traffic from './traffic/traffic.ts';
 import type * as types from './types.ts';
@@ -131,7 +131,8 @@ export class RollcallClient {
     const { openTelemetry, reportCalls = true } = options;
     const { serviceName } = defaults;
     this.#spans = openTelemetry && new ClientSpans(openTelemetry, clock);
-    const reporter = new CallReporter({ serviceName, clock, send: (report) => this.#report(report) });
+    const send = reportSender(() => this.#calls, pool, attemptTimeoutMs);
+    const reporter = new CallReporter({ serviceName, clock, send });
     this.#reporter = reportCalls ? reporter : undefined;
     const onRegistered = reporter.registered.bind(reporter);
     const shared = { clock, random, failFast, defaults };
@@ -277,7 +278,7 @@ export class RollcallClient {
     return traffic.undrain(this.#send, service, this.#defaults.scoped(options));
   }
 
-  /** Sets or removes the route of a service, its fallback, or the secrets for calls to it. */
+  /** Sets or removes one policy of a service, such as its route or its warm-up. */
   async setPolicy(service: string, options: types.SetPolicyOptions): Promise<types.PolicySet> {
     return setPolicy(this.#send, service, this.#defaults.scoped(options));
   }
@@ -285,6 +286,11 @@ export class RollcallClient {
   /** The policies of one service or of all, or the history of one service. */
   async listPolicies(options: types.ListPoliciesOptions = {}): Promise<types.PoliciesListed> {
     return listPolicies(this.#send, this.#defaults.scoped(options));
+  }
+
+  /** The route of a service, and what its guard has found. */
+  async getRollout(service: string, options: types.RolloutOptions = {}): Promise<types.Rollout> {
+    return getRollout(this.#send, service, this.#defaults.scoped(options));
   }
 
   /** Adds or updates a remote cluster. `null` removes it. */
@@ -489,12 +495,5 @@ export class RollcallClient {
       if (span?.isRecording) endRegistrySpan(span, method, error);
       throw error;
     }
-  }
-
-  async #report(report: RequestOf<'reportCalls'>): Promise<AnswerOf<'reportCalls'>> {
-    const member = this.#pool.current;
-    const limits = { timeoutMs: this.#attemptTimeoutMs, signal: undefined };
-    const bytes = await this.#calls.once(member, 'reportCalls', requestBytes('reportCalls', report), limits);
-    return answerIn('reportCalls', bytes, member.address);
   }
 }

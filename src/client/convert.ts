@@ -147,6 +147,7 @@ export function fromView(view: rollcall.v1.InstanceView.$Properties | null | und
     callable: status === 'up' && condition?.failure === undefined && condition?.drain === undefined,
     ...(condition === undefined ? {} : { condition }),
     ...(view?.route && { route: { percent: view.route.percent ?? 0, named: view.route.named ?? false } }),
+    ...(view?.warmUp && { warmUpPercent: view.warmUp.percent ?? 0 }),
     ...(view?.elsewhere && { elsewhere: fieldsOf(rollcall.v1.Elsewhere, view.elsewhere) }),
     incarnation: meta?.incarnation ?? 0,
     createRevision: meta?.createRevision ?? 0,

@@ -102,6 +102,8 @@ export interface Instance {
   readonly condition?: InstanceCondition;
   /** Its part in the route of its service. Absent: the service has no route. */
   readonly route?: RouteMark;
+  /** The percentage of its full share during its warm-up. Absent: it is warm. */
+  readonly warmUpPercent?: number;
   /** Only in watches with `cluster` or `fallback`. */
   readonly elsewhere?: Elsewhere;
   /** The revision of its last registration. Pass it to update or deregister only this one. */

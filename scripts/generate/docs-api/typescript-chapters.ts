@@ -48,7 +48,8 @@ export const chapters: readonly Chapter[] = [
   {
     title: 'Drains and routes',
     guide: 'guides/routes.md',
-    entries: 'client.drain client.undrain client.listDrains client.listWatchers client.setPolicy client.listPolicies',
+    entries:
+      'client.drain client.undrain client.listDrains client.listWatchers client.setPolicy client.listPolicies client.getRollout',
   },
   { title: 'Problems', guide: 'operating/problems.md', entries: 'client.problems' },
   { title: 'Permissions', guide: 'operating/access.md', entries: 'AccessOrders' },

@@ -125,6 +125,7 @@ export const instance = part('instance', {
   callable: flag('its own status is `up`, its check does not fail, and no operator has drained it'),
   condition: condition.describe('check failure and drain; absent: it has neither').optional(),
   route: routeMark.describe('its share in the route of its service; absent: there is no route').optional(),
+  warmUpPercent: count('percent of its full share during its warm-up; absent: it is warm').optional(),
   incarnation: count('revision of its last registration'),
   createRevision: count('revision of the first registration of the id'),
   modifyRevision: count('revision of its last change'),

@@ -1,5 +1,8 @@
 import * as z from 'zod';
 import { failOpenModes } from '../../domain/routing/callable-set.ts';
+import { guardStates } from '../../domain/routing/guarded-route.ts';
+import { zoneModes } from '../../domain/routing/zone-loads.ts';
+import { rolloutOutcomes } from '../registry/run-rollout.ts';
 import {
   recentCaller,
   responseFields,
@@ -14,11 +17,43 @@ import {
   written,
 } from './json-parts.ts';
 
-// The output of `rollcall route`, `secure`, `fail-open`, `fallback` and `remote` with `--output json`.
+// The output of `rollcall policy`, `route`, `rollout`, `secure`, `fail-open`, `fallback` and `remote` with `--output json`.
 
 const share = part('version-share', {
   version: text('as registered'),
   percent: count('percent of all calls, 0 to 100'),
+});
+
+const guard = part('guard', {
+  version: text('the version that it compares with the others'),
+  reporters: list(z.string(), 'the identities whose reports count; empty: all'),
+  steps: list(z.int(), 'the percentages of its rollout; empty: it is only a guard'),
+  stepTimeMs: count('the time with comparable calls that a step needs'),
+  minCalls: count('the calls to the version that a step needs'),
+  state: z.enum(guardStates).describe('only `watching` can roll back'),
+  former: list(share, 'the route that a rollback returns to'),
+  startTimeMs: count('Unix milliseconds'),
+  evidence: text('why the version was rolled back; otherwise empty'),
+});
+
+const compared = part('compared-calls', {
+  calls: count('each attempt counts'),
+  errors: count('failed attempts'),
+  clientErrors: count('rejected calls, such as with 404'),
+  timedCalls: count('successful calls with a known duration, outside a warm-up'),
+  slowCalls: count('those of them that were slow'),
+});
+
+const progress = part('rollout-progress', {
+  verdict: z.enum(['undecided', 'passed', 'suspect', 'rejecting', 'failing']).describe('about the present step'),
+  detail: text('human-readable reason'),
+  stepMs: count('the time that counts for the step'),
+  stepCalls: count('the calls that count for the step'),
+  canary: compared.describe('the calls to the version, in all steps'),
+  others: compared.describe('the calls to the other versions'),
+  slowUs: count('a longer call is slow, in microseconds; 0: unknown'),
+  revealedErrorRate: z.number().describe('the lowest one that would probably have stopped it, up to 1; 0: none'),
+  reporters: list(z.string(), 'the first 8 identities that have reported calls to the version'),
 });
 
 const policy = part('policy', {
@@ -30,6 +65,9 @@ const policy = part('policy', {
   })
     .describe('present if it is a route')
     .optional(),
+  guard: guard.describe('present if it is a route with a guard').optional(),
+  warmUpMs: count('present if it is a warm-up; 0 in a history: it was removed').optional(),
+  zones: z.enum(zoneModes).describe('present if it is a zone policy').optional(),
   tls: part('service-tls', {
     trust: text('the secret with the CA certificate of the service; empty in a history: it was removed'),
     certificate: text('the secret with the certificate of the caller; empty: none'),
@@ -117,10 +155,18 @@ export const policyDocuments = {
     recentCallersComplete: flag('false: there may be more'),
     ...responseFields,
   }),
+  'rollcall.rollout.v1': document('rollcall.rollout.v1', {
+    namespace: text('as requested'),
+    service: text('as requested'),
+    outcome: z.enum(rolloutOutcomes).nullable().describe('in the last line of a rollout; otherwise null'),
+    policy: policy.nullable().describe('the route; null: there is none'),
+    progress: progress.nullable().describe('the last findings of its guard; null: there are none'),
+  }),
   'rollcall.policy-set.v1': document('rollcall.policy-set.v1', {
     namespace: text('as requested'),
     service: text('as requested'),
     existed: flag('the service had such a policy before'),
+    endedGuard: text('the version whose guard this change has ended; absent: none').optional(),
     ...written,
   }),
 } as const;

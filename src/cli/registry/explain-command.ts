@@ -150,7 +150,7 @@ function leaseText({ instance, lease }: InstanceReport): string {
 }
 
 export function whyText({ checks, instance }: InstanceReport, nowMs: number): string {
-  const { callable, condition, moreChecks, route, status } = instance;
+  const { callable, condition, moreChecks, route, status, warmUpPercent } = instance;
   const { drain, failingSinceMs = 0, failure } = condition ?? {};
   const isCopy = originOf(instance.metadata) !== undefined;
   const what = moreChecks === undefined ? 'check fails' : 'one of its checks fails';
@@ -165,6 +165,7 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
     ...(route === undefined
       ? []
       : [`the route gives ${route.named ? 'its version' : 'unnamed versions'} ${route.percent}%`]),
+    ...(callable && warmUpPercent !== undefined ? [`it warms up, at ${warmUpPercent}% of its share`] : []),
     ...checks.flatMap(({ failure: last, httpStatus, member, refused }) => {
       if (refused !== '') return [`${member} does not check it: ${refused}`];
       if (httpStatus !== undefined) return [`${member} got HTTP status ${httpStatus}`];

@@ -27,7 +27,10 @@ interface FailOpenFlags {
   readonly history?: true;
 }
 
-const kind: PolicyKind = { noun: 'fail-open policy', textOf: ({ failOpen }) => (failOpen === null ? '' : failOpen) };
+export const failOpenPolicies: PolicyKind = {
+  noun: 'fail-open policy',
+  textOf: ({ failOpen }) => (failOpen === null ? '' : failOpen),
+};
 
 export function addFailOpenCommand(program: Command, io: CliIo): void {
   const command = program
@@ -49,9 +52,9 @@ export function addFailOpenCommand(program: Command, io: CliIo): void {
       if (problem !== undefined) throw new CliError(exitCodes.usage, problem, 'write e.g. `rollcall fail-open db off`');
       await withRetryNotices(context, async (client) => {
         if (service === undefined || !(mode ?? remove))
-          return showPolicies(client, context, kind, { service, history });
+          return showPolicies(client, context, failOpenPolicies, { service, history });
         const set = await client.setPolicy(service, { namespace: context.namespace, failOpen: mode ?? null, reason });
-        await showPolicySet(context, kind, { service, what: mode ?? '' }, set);
+        await showPolicySet(context, failOpenPolicies, { service, what: mode ?? '' }, set);
       });
     });
 }

@@ -22,7 +22,7 @@ interface FallbackFlags {
   readonly history?: true;
 }
 
-const fallbacks: PolicyKind = { noun: 'fallback', textOf: ({ fallback }) => fallback && fallbackText(fallback) };
+export const fallbacks: PolicyKind = { noun: 'fallback', textOf: ({ fallback }) => fallback && fallbackText(fallback) };
 
 export function addFallbackCommand(program: Command, io: CliIo): void {
   const command = program

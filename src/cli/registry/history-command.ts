@@ -96,5 +96,6 @@ async function printTable(context: CliContext, service: string, history: RecentC
 function whatOf({ cause, instance, kind }: Change): string {
   if (kind === 'removed') return causeText(cause);
   const state = instance === undefined ? 'up' : stateText(instance);
+  if (state === 'up' && instance?.warmUpPercent !== undefined) return `${kind}, warm-up ${instance.warmUpPercent}%`;
   return state === 'up' ? kind : `${kind}, ${state}`;
 }

@@ -39,10 +39,10 @@ export async function showPolicySet(
   { namespace, output }: CliContext,
   { noun }: PolicyKind,
   { service, what }: { readonly service: string; readonly what: string },
-  { existed, header }: PolicySet,
+  { endedGuard, existed, header }: PolicySet,
 ): Promise<void> {
   if (output.format === 'json') {
-    await output.json('rollcall.policy-set.v1', { namespace, service, existed, ...writtenBy(header) });
+    await output.json('rollcall.policy-set.v1', { namespace, service, existed, endedGuard, ...writtenBy(header) });
   } else if (what !== '') await output.lines([`set the ${noun} of ${service} to ${what}: revision ${header.revision}`]);
   else if (existed) await output.lines([`removed the ${noun} of ${service}: revision ${header.revision}`]);
   else output.message(`${service} had no ${noun}; nothing changed`);

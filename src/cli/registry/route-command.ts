@@ -16,11 +16,13 @@ import { watcherText } from './acknowledgement.ts';
 import { measuredCalls, printMeasured, windowOption } from './measured-calls.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 import { printRecentCallers } from './recent-callers.ts';
+import { reporterOption, rolloutLines } from './rollout-command.ts';
 
 const examples = `
 Examples:
   rollcall route web v2=10 --reason "new prices"
   rollcall route web 1.4.0=0 1.5.0=100 --review 2d
+  rollcall route web v2=10 --guard
   rollcall route web
   rollcall route web --window 2m
   rollcall route web --history
@@ -32,9 +34,16 @@ interface RouteFlags {
   readonly window?: number;
   readonly remove?: true;
   readonly history?: true;
+  readonly guard?: string | true;
+  readonly reporter?: readonly string[];
 }
 
-const routes: PolicyKind = { noun: 'route', textOf: ({ route }) => route && shareWords(route).join(' ') };
+export const routes: PolicyKind = {
+  noun: 'route',
+  textOf: ({ guard, route }) =>
+    route && [...shareWords(route), ...(guard ? [`(${guard.version} ${guardWords[guard.state]})`] : [])].join(' '),
+};
+const guardWords = { watching: 'guarded', 'rolled-back': 'rolled back', promoted: 'promoted' } as const;
 /** Maximum number of watchers listed by name. */
 const namedMax = 10;
 
@@ -53,6 +62,13 @@ export function addRouteCommand(program: Command, io: CliIo): void {
       'report the route as overdue after this time or date, e.g. 2d or 2031-05-17; default 7d',
       parseReview,
     )
+    .addOption(
+      new Option(
+        '--guard [version]',
+        'roll this version back if it fails or is slow; default: the only one with a share. Without shares, keeps the route',
+      ).conflicts(['remove', 'history']),
+    )
+    .addOption(reporterOption())
     .addOption(new Option('--remove', 'remove the route').conflicts(['review', 'history']))
     .addOption(new Option('--history', 'show the earlier routes').conflicts(['review', 'reason']))
     .addOption(windowOption('15m').conflicts(['remove', 'history']))
@@ -64,21 +80,25 @@ export function addRouteCommand(program: Command, io: CliIo): void {
       await withRetryNotices(context, async (client) => {
         const { history, remove } = flags;
         if (service === undefined || history) return showPolicies(client, context, routes, { service, history });
-        if (shares.length === 0 && !remove) return showRoute(client, context, service, flags.window);
+        if (shares.length === 0 && !remove && flags.guard === undefined)
+          return showRoute(client, context, service, flags.window);
         return change(client, context, { service, shares, ...flags });
       });
     });
 }
 
 function checkUsage(service: string | undefined, { length }: Route['shares'], flags: RouteFlags): void {
-  const { history, reason, remove, review } = flags;
+  const { guard, history, reason, remove, reporter, review } = flags;
   const reject = (message: string): never => {
     throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10`');
   };
-  if (service === undefined ? (history ?? remove ?? flags.window) : service.includes('='))
+  if (service === undefined ? (history ?? remove ?? guard ?? flags.window) : service.includes('='))
     reject('the service is missing');
   if (length > 0 && (history ?? remove)) reject(`shares conflict with --${history ? 'history' : 'remove'}`);
-  if (length === 0 && !remove && (reason ?? review) !== undefined) reject('the shares of the versions are missing');
+  if (guard === undefined && reporter !== undefined) reject('--reporter needs --guard');
+  if (typeof guard === 'string' && guard.includes('=')) reject('--guard must follow the shares');
+  if (length === 0 && !remove && guard === undefined && (reason ?? review) !== undefined)
+    reject('the shares of the versions are missing');
 }
 
 function shareOf(word: string): Route['shares'][number] {
@@ -98,12 +118,19 @@ function parseReview(text: string): number {
 async function change(
   client: RollcallClient,
   context: CliContext,
-  { reason, review, service, shares, window }: RouteFlags & Route & { readonly service: string },
+  request: RouteFlags & Route & { readonly service: string },
 ): Promise<void> {
   const { namespace, output } = context;
+  const { guard: guarded, reason, reporter: reporters, review, service, window } = request;
+  const isKept = guarded !== undefined && request.shares.length === 0;
+  const present = isKept ? (await client.getRollout(service, { namespace })).policy : undefined;
+  const shares = present?.route?.shares ?? request.shares;
+  const guard = guarded === undefined ? undefined : { version: guardedVersion(shares, guarded), reporters };
   const route = shares.length === 0 ? null : { shares, reviewAfterMs: review };
-  const set = await client.setPolicy(service, { namespace, route, reason });
+  const set = await client.setPolicy(service, { namespace, route, guard, ifRevision: present?.revision, reason });
   await showPolicySet(context, routes, { service, what: printable(shareWords({ shares }).join(' ')) }, set);
+  if (set.endedGuard !== undefined && output.format !== 'json')
+    output.message(`that has ended the guard and any rollout of ${set.endedGuard}: nothing rolls it back now`);
   if (route === null || output.format === 'json') return;
   try {
     await showRoute(client, context, service, window);
@@ -111,6 +138,17 @@ async function change(
     // The route is set. The caller may just lack permission to read it.
     if (!(error instanceof ClientError)) throw error;
   }
+}
+
+function guardedVersion(shares: Route['shares'], given: string | true): string {
+  const canaries = shares.filter(({ percent }) => percent > 0 && percent < 100).map(({ version }) => version);
+  const [version] = given === true ? canaries : canaries.filter((each) => each === given);
+  if (version !== undefined && (given !== true || canaries.length === 1)) return version;
+  const message =
+    version === undefined
+      ? `the route gives ${given === true ? 'no version a' : `${given} no`} share from 1 to 99`
+      : 'the route has several versions that could be guarded';
+  throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10 --guard v2`', { field: 'guard' });
 }
 
 async function showRoute(
@@ -150,6 +188,7 @@ async function showRoute(
     ...(rows.length === 0 ? [] : tableLines(['VERSION', 'ROUTE', 'GETS NOW', 'CALLABLE'], rows)),
   ]);
   await printMeasured(output, calls, windowMs);
+  if (policy?.guard !== undefined) await output.lines(rolloutLines(await client.getRollout(service, { namespace })));
   for (const { percent, share, version } of versions) {
     if (share === 0 && (percent ?? 0) > 0)
       output.message(`${version} has no callable instance: the others get its calls`);

@@ -21,7 +21,7 @@ interface SecureFlags {
   readonly history?: true;
 }
 
-const secrets: PolicyKind = { noun: 'TLS policy', textOf: ({ tls }) => tls && tlsText(tls) };
+export const secrets: PolicyKind = { noun: 'TLS policy', textOf: ({ tls }) => tls && tlsText(tls) };
 
 export function addSecureCommand(program: Command, io: CliIo): void {
   const secure = program

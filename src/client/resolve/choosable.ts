@@ -25,6 +25,7 @@ export function choosableOf(
     zone,
     version,
     route,
+    warmUpPercent: instance.warmUpPercent,
     status: instance.status === 'up' || instance.status === 'draining' ? status[instance.status] : status.other,
     failure: condition?.failure === undefined ? 0 : 1,
     drained: condition?.drain !== undefined,

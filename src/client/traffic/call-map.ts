@@ -1,8 +1,11 @@
 import { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
-import { fieldsOf, type SendOrder } from '../calls/answers.ts';
+import { answerIn, fieldsOf, requestBytes, type SendOrder } from '../calls/answers.ts';
+import type { UnaryCalls } from '../calls/unary-calls.ts';
+import type { MemberPool } from '../connection/member-pool.ts';
 import { defaultNamespace, fromHeader } from '../convert.ts';
 import { withWholeNumbers } from '../input-checks.ts';
+import type { CallReporterOptions } from '../tracing/call-reporter.ts';
 import type { CallStatsRead, MapOptions, MapRead, RecentFigures, RecentStats } from './map-types.ts';
 
 export async function readMap(send: SendOrder, options: MapOptions): Promise<MapRead> {
@@ -60,4 +63,21 @@ function fromRecent(recent: rollcall.v1.RecentStats.$Properties): RecentStats {
 function fromFigures(figures: rollcall.v1.RecentFigures.$Properties): RecentFigures {
   const { calls, errors, id, medianUs, p99Us, timedCalls, version } = fieldsOf(rollcall.v1.RecentFigures, figures);
   return { version, id, calls, errors, timedCalls, medianUs, p99Us };
+}
+
+/**
+ * Makes one attempt, since the next report replaces a lost one.
+ * @internal
+ */
+export function reportSender(
+  calls: () => UnaryCalls,
+  pool: MemberPool,
+  timeoutMs: number,
+): CallReporterOptions['send'] {
+  return async (report) => {
+    const member = pool.current;
+    const request = requestBytes('reportCalls', report);
+    const bytes = await calls().once(member, 'reportCalls', request, { timeoutMs, signal: undefined });
+    return answerIn('reportCalls', bytes, member.address);
+  };
 }

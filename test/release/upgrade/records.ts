@@ -36,6 +36,11 @@ const all: readonly Records[] = [
   { level: 7, writes: ['drain web --id web-2 --reason disk'], reads: ['history web'] },
   { level: 8, writes: ['route bulk 1.1.0=10 --reason canary', 'token renew ci'], reads: ['route'] },
   { level: 9, writes: ['fail-open web full', 'drain --host node-1 --force --reason kernel'], reads: ['fail-open'] },
+  {
+    level: 10,
+    writes: ['policy web --warm-up 1h --zones balanced', 'route bulk --guard'],
+    reads: ['policy'],
+  },
 ];
 
 export function recordsAt(level: number): readonly Records[] {

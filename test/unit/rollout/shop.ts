@@ -1,0 +1,99 @@
+import { onTestFinished } from 'vitest';
+import { runCli } from '../../../src/cli/program.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { bucketOf } from '../../../src/domain/latency.ts';
+import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
+import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';
+import { VirtualCluster } from '../../kit/support/client/virtual-cluster.ts';
+import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
+
+interface Behaviour {
+  readonly errors?: number;
+  readonly rejected?: number;
+  readonly ms?: number;
+}
+
+/** Three members on virtual time, and a caller of `web` that obeys the shares and reports 500 calls every 5 s. */
+export class Shop {
+  readonly net: VirtualNetwork;
+  readonly cluster: VirtualCluster;
+  readonly client: RollcallClient;
+  readonly versions: Record<string, Behaviour> = {};
+  calls = 500;
+  reporter = 'token:shop';
+  #port = 0;
+
+  static async start(...versions: string[]) {
+    const net = new VirtualNetwork();
+    onTestFinished(() => net.stop());
+    const shop = new Shop(net, await VirtualCluster.start(net, ['a', 'b', 'c']));
+    for (const version of versions) await shop.add(version);
+    void shop.#call();
+    return shop;
+  }
+
+  private constructor(net: VirtualNetwork, cluster: VirtualCluster) {
+    this.net = net;
+    this.cluster = cluster;
+    // All requests go through a follower.
+    const servers = cluster.addresses.filter((each) => !each.startsWith(`${cluster.leader}:`));
+    this.client = net.client(servers);
+  }
+
+  spec(version: string, port = ++this.#port) {
+    const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
+    return { service: 'web', id: `web-${port}`, version, endpoints };
+  }
+
+  add(version: string) {
+    return this.client.register({ instance: this.spec(version), lifetime: { persistent: true } });
+  }
+
+  async route() {
+    const { policy } = await this.client.getRollout('web');
+    return policy?.route?.shares.map(({ percent, version }) => `${version}=${percent}`).join(' ');
+  }
+
+  async percents() {
+    const { instances } = await this.client.discover({ service: 'web' });
+    return instances.map(({ warmUpPercent = 100 }) => warmUpPercent);
+  }
+
+  start(line: string) {
+    const [output, interrupt] = [new Captured(), new AbortController()];
+    const io = { ...testIo({ stdout: output, stderr: output, runtime: this.net.runtime() }) };
+    const args = ['--server', this.cluster.addresses.join(), ...line.split(' ')];
+    const end = runCli(args, { ...io, interrupted: () => interrupt.signal }).then((code) => ({
+      code,
+      text: output.text,
+    }));
+    return { end, says: (text: string) => this.net.until(() => output.text.includes(text), text), interrupt };
+  }
+
+  run(line: string) {
+    return this.start(line).end;
+  }
+
+  async #call() {
+    for (;;) {
+      await this.net.elapse(5_000);
+      const { endpoints = [] } = (await this.client.resolve('web').catch(() => undefined)) ?? {};
+      const digests = endpoints.flatMap(({ id, priority, share, version }): CallDigest[] => {
+        const { errors: errorRate = 0, ms = 10, rejected = 0 } = this.versions[version] ?? {};
+        const calls = priority === 0 ? Math.round((this.calls * share) / 1e6) : 0;
+        const [errors, clientErrors] = [Math.round(calls * errorRate), Math.round(calls * rejected)];
+        const tally = {
+          calls,
+          errors,
+          clientErrors,
+          latency: { first: bucketOf(ms * 1_000), counts: [calls - errors] },
+        };
+        const instances = [{ id, ...tally }];
+        return calls === 0 ? [] : [{ target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, ...tally }];
+      });
+      const follower = [...this.cluster.services].find(([id]) => id !== this.cluster.leader)?.[1];
+      const caller = { actor: this.reporter, origin: 'shop:1' };
+      await follower?.traffic.reportCalls({ name: '', intervalMs: 5_000, digests }, caller);
+    }
+  }
+}
