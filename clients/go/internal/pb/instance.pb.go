@@ -786,6 +786,7 @@ type InstanceView struct {
 	Condition     *InstanceCondition     `protobuf:"bytes,3,opt,name=condition,proto3" json:"condition,omitempty"`
 	Route         *RouteMark             `protobuf:"bytes,4,opt,name=route,proto3" json:"route,omitempty"`
 	Elsewhere     *Elsewhere             `protobuf:"bytes,5,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`
+	WarmUp        *WarmUpMark            `protobuf:"bytes,6,opt,name=warm_up,json=warmUp,proto3" json:"warm_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -855,6 +856,65 @@ func (x *InstanceView) GetElsewhere() *Elsewhere {
 	return nil
 }
 
+func (x *InstanceView) GetWarmUp() *WarmUpMark {
+	if x != nil {
+		return x.WarmUp
+	}
+	return nil
+}
+
+type WarmUpMark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Percent       uint32                 `protobuf:"varint,1,opt,name=percent,proto3" json:"percent,omitempty"`
+	StartMs       uint64                 `protobuf:"varint,2,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WarmUpMark) Reset() {
+	*x = WarmUpMark{}
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WarmUpMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WarmUpMark) ProtoMessage() {}
+
+func (x *WarmUpMark) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WarmUpMark.ProtoReflect.Descriptor instead.
+func (*WarmUpMark) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *WarmUpMark) GetPercent() uint32 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
+func (x *WarmUpMark) GetStartMs() uint64 {
+	if x != nil {
+		return x.StartMs
+	}
+	return 0
+}
+
 type Elsewhere struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -868,7 +928,7 @@ type Elsewhere struct {
 
 func (x *Elsewhere) Reset() {
 	*x = Elsewhere{}
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[7]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +940,7 @@ func (x *Elsewhere) String() string {
 func (*Elsewhere) ProtoMessage() {}
 
 func (x *Elsewhere) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[7]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +953,7 @@ func (x *Elsewhere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Elsewhere.ProtoReflect.Descriptor instead.
 func (*Elsewhere) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{7}
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Elsewhere) GetCluster() string {
@@ -941,7 +1001,7 @@ type RouteMark struct {
 
 func (x *RouteMark) Reset() {
 	*x = RouteMark{}
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[8]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1013,7 @@ func (x *RouteMark) String() string {
 func (*RouteMark) ProtoMessage() {}
 
 func (x *RouteMark) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[8]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1026,7 @@ func (x *RouteMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteMark.ProtoReflect.Descriptor instead.
 func (*RouteMark) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{8}
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RouteMark) GetPercent() uint32 {
@@ -994,7 +1054,7 @@ type InstanceCondition struct {
 
 func (x *InstanceCondition) Reset() {
 	*x = InstanceCondition{}
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[9]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1066,7 @@ func (x *InstanceCondition) String() string {
 func (*InstanceCondition) ProtoMessage() {}
 
 func (x *InstanceCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[9]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1079,7 @@ func (x *InstanceCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceCondition.ProtoReflect.Descriptor instead.
 func (*InstanceCondition) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{9}
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InstanceCondition) GetFailure() CheckFailure {
@@ -1056,7 +1116,7 @@ type DrainSelector struct {
 
 func (x *DrainSelector) Reset() {
 	*x = DrainSelector{}
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[10]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1128,7 @@ func (x *DrainSelector) String() string {
 func (*DrainSelector) ProtoMessage() {}
 
 func (x *DrainSelector) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[10]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1141,7 @@ func (x *DrainSelector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainSelector.ProtoReflect.Descriptor instead.
 func (*DrainSelector) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{10}
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DrainSelector) GetId() string {
@@ -1133,7 +1193,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[11]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1205,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[11]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1218,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{11}
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Drain) GetSelector() *DrainSelector {
@@ -1214,7 +1274,7 @@ type InstanceKey struct {
 
 func (x *InstanceKey) Reset() {
 	*x = InstanceKey{}
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[12]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1286,7 @@ func (x *InstanceKey) String() string {
 func (*InstanceKey) ProtoMessage() {}
 
 func (x *InstanceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_instance_proto_msgTypes[12]
+	mi := &file_rollcall_goclient_instance_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1299,7 @@ func (x *InstanceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceKey.ProtoReflect.Descriptor instead.
 func (*InstanceKey) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{12}
+	return file_rollcall_goclient_instance_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *InstanceKey) GetNamespace() string {
@@ -1328,13 +1388,18 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\x0ecreate_time_ms\x18\x04 \x01(\x04R\fcreateTimeMs\x12$\n" +
 	"\x0emodify_time_ms\x18\x05 \x01(\x04R\fmodifyTimeMs\x12\x19\n" +
 	"\blease_id\x18\x06 \x01(\x04R\aleaseId\x12#\n" +
-	"\rspec_revision\x18\a \x01(\x04R\fspecRevision\"\xac\x02\n" +
+	"\rspec_revision\x18\a \x01(\x04R\fspecRevision\"\xe4\x02\n" +
 	"\fInstanceView\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.rollcall.goclient.InstanceSpecR\x04spec\x123\n" +
 	"\x04meta\x18\x02 \x01(\v2\x1f.rollcall.goclient.InstanceMetaR\x04meta\x12B\n" +
 	"\tcondition\x18\x03 \x01(\v2$.rollcall.goclient.InstanceConditionR\tcondition\x122\n" +
 	"\x05route\x18\x04 \x01(\v2\x1c.rollcall.goclient.RouteMarkR\x05route\x12:\n" +
-	"\telsewhere\x18\x05 \x01(\v2\x1c.rollcall.goclient.ElsewhereR\telsewhere\"\x84\x01\n" +
+	"\telsewhere\x18\x05 \x01(\v2\x1c.rollcall.goclient.ElsewhereR\telsewhere\x126\n" +
+	"\awarm_up\x18\x06 \x01(\v2\x1d.rollcall.goclient.WarmUpMarkR\x06warmUp\"A\n" +
+	"\n" +
+	"WarmUpMark\x12\x18\n" +
+	"\apercent\x18\x01 \x01(\rR\apercent\x12\x19\n" +
+	"\bstart_ms\x18\x02 \x01(\x04R\astartMs\"\x84\x01\n" +
 	"\tElsewhere\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05stale\x18\x02 \x01(\bR\x05stale\x12\x18\n" +
@@ -1404,7 +1469,7 @@ func file_rollcall_goclient_instance_proto_rawDescGZIP() []byte {
 }
 
 var file_rollcall_goclient_instance_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_rollcall_goclient_instance_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_rollcall_goclient_instance_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_rollcall_goclient_instance_proto_goTypes = []any{
 	(CheckKind)(0),            // 0: rollcall.goclient.CheckKind
 	(InstanceStatus)(0),       // 1: rollcall.goclient.InstanceStatus
@@ -1416,17 +1481,18 @@ var file_rollcall_goclient_instance_proto_goTypes = []any{
 	(*Locality)(nil),          // 7: rollcall.goclient.Locality
 	(*InstanceMeta)(nil),      // 8: rollcall.goclient.InstanceMeta
 	(*InstanceView)(nil),      // 9: rollcall.goclient.InstanceView
-	(*Elsewhere)(nil),         // 10: rollcall.goclient.Elsewhere
-	(*RouteMark)(nil),         // 11: rollcall.goclient.RouteMark
-	(*InstanceCondition)(nil), // 12: rollcall.goclient.InstanceCondition
-	(*DrainSelector)(nil),     // 13: rollcall.goclient.DrainSelector
-	(*Drain)(nil),             // 14: rollcall.goclient.Drain
-	(*InstanceKey)(nil),       // 15: rollcall.goclient.InstanceKey
-	nil,                       // 16: rollcall.goclient.InstanceSpec.MetadataEntry
+	(*WarmUpMark)(nil),        // 10: rollcall.goclient.WarmUpMark
+	(*Elsewhere)(nil),         // 11: rollcall.goclient.Elsewhere
+	(*RouteMark)(nil),         // 12: rollcall.goclient.RouteMark
+	(*InstanceCondition)(nil), // 13: rollcall.goclient.InstanceCondition
+	(*DrainSelector)(nil),     // 14: rollcall.goclient.DrainSelector
+	(*Drain)(nil),             // 15: rollcall.goclient.Drain
+	(*InstanceKey)(nil),       // 16: rollcall.goclient.InstanceKey
+	nil,                       // 17: rollcall.goclient.InstanceSpec.MetadataEntry
 }
 var file_rollcall_goclient_instance_proto_depIdxs = []int32{
 	6,  // 0: rollcall.goclient.InstanceSpec.endpoints:type_name -> rollcall.goclient.Endpoint
-	16, // 1: rollcall.goclient.InstanceSpec.metadata:type_name -> rollcall.goclient.InstanceSpec.MetadataEntry
+	17, // 1: rollcall.goclient.InstanceSpec.metadata:type_name -> rollcall.goclient.InstanceSpec.MetadataEntry
 	7,  // 2: rollcall.goclient.InstanceSpec.locality:type_name -> rollcall.goclient.Locality
 	1,  // 3: rollcall.goclient.InstanceSpec.status:type_name -> rollcall.goclient.InstanceStatus
 	5,  // 4: rollcall.goclient.InstanceSpec.check:type_name -> rollcall.goclient.HealthCheck
@@ -1435,17 +1501,18 @@ var file_rollcall_goclient_instance_proto_depIdxs = []int32{
 	4,  // 7: rollcall.goclient.HealthCheck.headers:type_name -> rollcall.goclient.CheckHeader
 	3,  // 8: rollcall.goclient.InstanceView.spec:type_name -> rollcall.goclient.InstanceSpec
 	8,  // 9: rollcall.goclient.InstanceView.meta:type_name -> rollcall.goclient.InstanceMeta
-	12, // 10: rollcall.goclient.InstanceView.condition:type_name -> rollcall.goclient.InstanceCondition
-	11, // 11: rollcall.goclient.InstanceView.route:type_name -> rollcall.goclient.RouteMark
-	10, // 12: rollcall.goclient.InstanceView.elsewhere:type_name -> rollcall.goclient.Elsewhere
-	2,  // 13: rollcall.goclient.InstanceCondition.failure:type_name -> rollcall.goclient.CheckFailure
-	14, // 14: rollcall.goclient.InstanceCondition.drain:type_name -> rollcall.goclient.Drain
-	13, // 15: rollcall.goclient.Drain.selector:type_name -> rollcall.goclient.DrainSelector
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	13, // 10: rollcall.goclient.InstanceView.condition:type_name -> rollcall.goclient.InstanceCondition
+	12, // 11: rollcall.goclient.InstanceView.route:type_name -> rollcall.goclient.RouteMark
+	11, // 12: rollcall.goclient.InstanceView.elsewhere:type_name -> rollcall.goclient.Elsewhere
+	10, // 13: rollcall.goclient.InstanceView.warm_up:type_name -> rollcall.goclient.WarmUpMark
+	2,  // 14: rollcall.goclient.InstanceCondition.failure:type_name -> rollcall.goclient.CheckFailure
+	15, // 15: rollcall.goclient.InstanceCondition.drain:type_name -> rollcall.goclient.Drain
+	14, // 16: rollcall.goclient.Drain.selector:type_name -> rollcall.goclient.DrainSelector
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_instance_proto_init() }
@@ -1460,7 +1527,7 @@ func file_rollcall_goclient_instance_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rollcall_goclient_instance_proto_rawDesc), len(file_rollcall_goclient_instance_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -72,6 +72,165 @@ func (MissingState) EnumDescriptor() ([]byte, []int) {
 	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{0}
 }
 
+type GuardState int32
+
+const (
+	GuardState_GUARD_STATE_UNSPECIFIED GuardState = 0
+	GuardState_GUARD_STATE_WATCHING    GuardState = 1
+	GuardState_GUARD_STATE_ROLLED_BACK GuardState = 2
+	GuardState_GUARD_STATE_PROMOTED    GuardState = 3
+)
+
+// Enum value maps for GuardState.
+var (
+	GuardState_name = map[int32]string{
+		0: "GUARD_STATE_UNSPECIFIED",
+		1: "GUARD_STATE_WATCHING",
+		2: "GUARD_STATE_ROLLED_BACK",
+		3: "GUARD_STATE_PROMOTED",
+	}
+	GuardState_value = map[string]int32{
+		"GUARD_STATE_UNSPECIFIED": 0,
+		"GUARD_STATE_WATCHING":    1,
+		"GUARD_STATE_ROLLED_BACK": 2,
+		"GUARD_STATE_PROMOTED":    3,
+	}
+)
+
+func (x GuardState) Enum() *GuardState {
+	p := new(GuardState)
+	*p = x
+	return p
+}
+
+func (x GuardState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GuardState) Descriptor() protoreflect.EnumDescriptor {
+	return file_rollcall_goclient_traffic_proto_enumTypes[1].Descriptor()
+}
+
+func (GuardState) Type() protoreflect.EnumType {
+	return &file_rollcall_goclient_traffic_proto_enumTypes[1]
+}
+
+func (x GuardState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GuardState.Descriptor instead.
+func (GuardState) EnumDescriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{1}
+}
+
+type RolloutVerdict int32
+
+const (
+	RolloutVerdict_ROLLOUT_VERDICT_UNSPECIFIED RolloutVerdict = 0
+	RolloutVerdict_ROLLOUT_VERDICT_UNDECIDED   RolloutVerdict = 1
+	RolloutVerdict_ROLLOUT_VERDICT_PASSED      RolloutVerdict = 2
+	RolloutVerdict_ROLLOUT_VERDICT_SUSPECT     RolloutVerdict = 3
+	RolloutVerdict_ROLLOUT_VERDICT_REJECTING   RolloutVerdict = 4
+	RolloutVerdict_ROLLOUT_VERDICT_FAILING     RolloutVerdict = 5
+)
+
+// Enum value maps for RolloutVerdict.
+var (
+	RolloutVerdict_name = map[int32]string{
+		0: "ROLLOUT_VERDICT_UNSPECIFIED",
+		1: "ROLLOUT_VERDICT_UNDECIDED",
+		2: "ROLLOUT_VERDICT_PASSED",
+		3: "ROLLOUT_VERDICT_SUSPECT",
+		4: "ROLLOUT_VERDICT_REJECTING",
+		5: "ROLLOUT_VERDICT_FAILING",
+	}
+	RolloutVerdict_value = map[string]int32{
+		"ROLLOUT_VERDICT_UNSPECIFIED": 0,
+		"ROLLOUT_VERDICT_UNDECIDED":   1,
+		"ROLLOUT_VERDICT_PASSED":      2,
+		"ROLLOUT_VERDICT_SUSPECT":     3,
+		"ROLLOUT_VERDICT_REJECTING":   4,
+		"ROLLOUT_VERDICT_FAILING":     5,
+	}
+)
+
+func (x RolloutVerdict) Enum() *RolloutVerdict {
+	p := new(RolloutVerdict)
+	*p = x
+	return p
+}
+
+func (x RolloutVerdict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RolloutVerdict) Descriptor() protoreflect.EnumDescriptor {
+	return file_rollcall_goclient_traffic_proto_enumTypes[2].Descriptor()
+}
+
+func (RolloutVerdict) Type() protoreflect.EnumType {
+	return &file_rollcall_goclient_traffic_proto_enumTypes[2]
+}
+
+func (x RolloutVerdict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RolloutVerdict.Descriptor instead.
+func (RolloutVerdict) EnumDescriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{2}
+}
+
+type ZoneMode int32
+
+const (
+	ZoneMode_ZONE_MODE_UNSPECIFIED ZoneMode = 0
+	ZoneMode_ZONE_MODE_BALANCED    ZoneMode = 1
+	ZoneMode_ZONE_MODE_OFF         ZoneMode = 2
+)
+
+// Enum value maps for ZoneMode.
+var (
+	ZoneMode_name = map[int32]string{
+		0: "ZONE_MODE_UNSPECIFIED",
+		1: "ZONE_MODE_BALANCED",
+		2: "ZONE_MODE_OFF",
+	}
+	ZoneMode_value = map[string]int32{
+		"ZONE_MODE_UNSPECIFIED": 0,
+		"ZONE_MODE_BALANCED":    1,
+		"ZONE_MODE_OFF":         2,
+	}
+)
+
+func (x ZoneMode) Enum() *ZoneMode {
+	p := new(ZoneMode)
+	*p = x
+	return p
+}
+
+func (x ZoneMode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ZoneMode) Descriptor() protoreflect.EnumDescriptor {
+	return file_rollcall_goclient_traffic_proto_enumTypes[3].Descriptor()
+}
+
+func (ZoneMode) Type() protoreflect.EnumType {
+	return &file_rollcall_goclient_traffic_proto_enumTypes[3]
+}
+
+func (x ZoneMode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ZoneMode.Descriptor instead.
+func (ZoneMode) EnumDescriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{3}
+}
+
 type FailOpenMode int32
 
 const (
@@ -108,11 +267,11 @@ func (x FailOpenMode) String() string {
 }
 
 func (FailOpenMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_rollcall_goclient_traffic_proto_enumTypes[1].Descriptor()
+	return file_rollcall_goclient_traffic_proto_enumTypes[4].Descriptor()
 }
 
 func (FailOpenMode) Type() protoreflect.EnumType {
-	return &file_rollcall_goclient_traffic_proto_enumTypes[1]
+	return &file_rollcall_goclient_traffic_proto_enumTypes[4]
 }
 
 func (x FailOpenMode) Number() protoreflect.EnumNumber {
@@ -121,7 +280,7 @@ func (x FailOpenMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FailOpenMode.Descriptor instead.
 func (FailOpenMode) EnumDescriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{1}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{4}
 }
 
 type ResolveRequest struct {
@@ -1866,6 +2025,8 @@ type Route struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shares        []*VersionShare        `protobuf:"bytes,1,rep,name=shares,proto3" json:"shares,omitempty"`
 	ReviewAfterMs uint64                 `protobuf:"varint,2,opt,name=review_after_ms,json=reviewAfterMs,proto3" json:"review_after_ms,omitempty"`
+	Guard         *Guard                 `protobuf:"bytes,3,opt,name=guard,proto3" json:"guard,omitempty"`
+	IfRevision    *uint64                `protobuf:"varint,4,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1914,6 +2075,512 @@ func (x *Route) GetReviewAfterMs() uint64 {
 	return 0
 }
 
+func (x *Route) GetGuard() *Guard {
+	if x != nil {
+		return x.Guard
+	}
+	return nil
+}
+
+func (x *Route) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
+	}
+	return 0
+}
+
+type Guard struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Reporters     []string               `protobuf:"bytes,2,rep,name=reporters,proto3" json:"reporters,omitempty"`
+	Steps         []uint32               `protobuf:"varint,3,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	StepTimeMs    uint64                 `protobuf:"varint,4,opt,name=step_time_ms,json=stepTimeMs,proto3" json:"step_time_ms,omitempty"`
+	MinCalls      uint32                 `protobuf:"varint,5,opt,name=min_calls,json=minCalls,proto3" json:"min_calls,omitempty"`
+	State         GuardState             `protobuf:"varint,6,opt,name=state,proto3,enum=rollcall.goclient.GuardState" json:"state,omitempty"`
+	Former        []*VersionShare        `protobuf:"bytes,7,rep,name=former,proto3" json:"former,omitempty"`
+	StartTimeMs   uint64                 `protobuf:"varint,8,opt,name=start_time_ms,json=startTimeMs,proto3" json:"start_time_ms,omitempty"`
+	Evidence      string                 `protobuf:"bytes,9,opt,name=evidence,proto3" json:"evidence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Guard) Reset() {
+	*x = Guard{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Guard) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Guard) ProtoMessage() {}
+
+func (x *Guard) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Guard.ProtoReflect.Descriptor instead.
+func (*Guard) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Guard) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Guard) GetReporters() []string {
+	if x != nil {
+		return x.Reporters
+	}
+	return nil
+}
+
+func (x *Guard) GetSteps() []uint32 {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Guard) GetStepTimeMs() uint64 {
+	if x != nil {
+		return x.StepTimeMs
+	}
+	return 0
+}
+
+func (x *Guard) GetMinCalls() uint32 {
+	if x != nil {
+		return x.MinCalls
+	}
+	return 0
+}
+
+func (x *Guard) GetState() GuardState {
+	if x != nil {
+		return x.State
+	}
+	return GuardState_GUARD_STATE_UNSPECIFIED
+}
+
+func (x *Guard) GetFormer() []*VersionShare {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+func (x *Guard) GetStartTimeMs() uint64 {
+	if x != nil {
+		return x.StartTimeMs
+	}
+	return 0
+}
+
+func (x *Guard) GetEvidence() string {
+	if x != nil {
+		return x.Evidence
+	}
+	return ""
+}
+
+type GetRolloutRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRolloutRequest) Reset() {
+	*x = GetRolloutRequest{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRolloutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRolloutRequest) ProtoMessage() {}
+
+func (x *GetRolloutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRolloutRequest.ProtoReflect.Descriptor instead.
+func (*GetRolloutRequest) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *GetRolloutRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *GetRolloutRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+type GetRolloutResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Policy        *TrafficPolicy         `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	Progress      *RolloutProgress       `protobuf:"bytes,3,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRolloutResponse) Reset() {
+	*x = GetRolloutResponse{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRolloutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRolloutResponse) ProtoMessage() {}
+
+func (x *GetRolloutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRolloutResponse.ProtoReflect.Descriptor instead.
+func (*GetRolloutResponse) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *GetRolloutResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetRolloutResponse) GetPolicy() *TrafficPolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *GetRolloutResponse) GetProgress() *RolloutProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+type RolloutProgress struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Verdict        RolloutVerdict         `protobuf:"varint,1,opt,name=verdict,proto3,enum=rollcall.goclient.RolloutVerdict" json:"verdict,omitempty"`
+	Detail         string                 `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	StepMs         uint64                 `protobuf:"varint,3,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`
+	StepCalls      uint64                 `protobuf:"varint,4,opt,name=step_calls,json=stepCalls,proto3" json:"step_calls,omitempty"`
+	Canary         *ComparedCalls         `protobuf:"bytes,5,opt,name=canary,proto3" json:"canary,omitempty"`
+	Others         *ComparedCalls         `protobuf:"bytes,6,opt,name=others,proto3" json:"others,omitempty"`
+	SlowUs         uint64                 `protobuf:"varint,7,opt,name=slow_us,json=slowUs,proto3" json:"slow_us,omitempty"`
+	RevealedErrors uint32                 `protobuf:"varint,8,opt,name=revealed_errors,json=revealedErrors,proto3" json:"revealed_errors,omitempty"`
+	Reporters      []string               `protobuf:"bytes,9,rep,name=reporters,proto3" json:"reporters,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RolloutProgress) Reset() {
+	*x = RolloutProgress{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutProgress) ProtoMessage() {}
+
+func (x *RolloutProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutProgress.ProtoReflect.Descriptor instead.
+func (*RolloutProgress) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *RolloutProgress) GetVerdict() RolloutVerdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return RolloutVerdict_ROLLOUT_VERDICT_UNSPECIFIED
+}
+
+func (x *RolloutProgress) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *RolloutProgress) GetStepMs() uint64 {
+	if x != nil {
+		return x.StepMs
+	}
+	return 0
+}
+
+func (x *RolloutProgress) GetStepCalls() uint64 {
+	if x != nil {
+		return x.StepCalls
+	}
+	return 0
+}
+
+func (x *RolloutProgress) GetCanary() *ComparedCalls {
+	if x != nil {
+		return x.Canary
+	}
+	return nil
+}
+
+func (x *RolloutProgress) GetOthers() *ComparedCalls {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
+func (x *RolloutProgress) GetSlowUs() uint64 {
+	if x != nil {
+		return x.SlowUs
+	}
+	return 0
+}
+
+func (x *RolloutProgress) GetRevealedErrors() uint32 {
+	if x != nil {
+		return x.RevealedErrors
+	}
+	return 0
+}
+
+func (x *RolloutProgress) GetReporters() []string {
+	if x != nil {
+		return x.Reporters
+	}
+	return nil
+}
+
+type ComparedCalls struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Calls         uint64                 `protobuf:"varint,1,opt,name=calls,proto3" json:"calls,omitempty"`
+	Errors        uint64                 `protobuf:"varint,2,opt,name=errors,proto3" json:"errors,omitempty"`
+	ClientErrors  uint64                 `protobuf:"varint,3,opt,name=client_errors,json=clientErrors,proto3" json:"client_errors,omitempty"`
+	TimedCalls    uint64                 `protobuf:"varint,4,opt,name=timed_calls,json=timedCalls,proto3" json:"timed_calls,omitempty"`
+	SlowCalls     uint64                 `protobuf:"varint,5,opt,name=slow_calls,json=slowCalls,proto3" json:"slow_calls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ComparedCalls) Reset() {
+	*x = ComparedCalls{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ComparedCalls) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ComparedCalls) ProtoMessage() {}
+
+func (x *ComparedCalls) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ComparedCalls.ProtoReflect.Descriptor instead.
+func (*ComparedCalls) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ComparedCalls) GetCalls() uint64 {
+	if x != nil {
+		return x.Calls
+	}
+	return 0
+}
+
+func (x *ComparedCalls) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *ComparedCalls) GetClientErrors() uint64 {
+	if x != nil {
+		return x.ClientErrors
+	}
+	return 0
+}
+
+func (x *ComparedCalls) GetTimedCalls() uint64 {
+	if x != nil {
+		return x.TimedCalls
+	}
+	return 0
+}
+
+func (x *ComparedCalls) GetSlowCalls() uint64 {
+	if x != nil {
+		return x.SlowCalls
+	}
+	return 0
+}
+
+type WarmUp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DurationMs    uint64                 `protobuf:"varint,1,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WarmUp) Reset() {
+	*x = WarmUp{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WarmUp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WarmUp) ProtoMessage() {}
+
+func (x *WarmUp) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WarmUp.ProtoReflect.Descriptor instead.
+func (*WarmUp) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *WarmUp) GetDurationMs() uint64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
+type Zones struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          ZoneMode               `protobuf:"varint,1,opt,name=mode,proto3,enum=rollcall.goclient.ZoneMode" json:"mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Zones) Reset() {
+	*x = Zones{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Zones) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Zones) ProtoMessage() {}
+
+func (x *Zones) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Zones.ProtoReflect.Descriptor instead.
+func (*Zones) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Zones) GetMode() ZoneMode {
+	if x != nil {
+		return x.Mode
+	}
+	return ZoneMode_ZONE_MODE_UNSPECIFIED
+}
+
 type ServiceTls struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Trust         string                 `protobuf:"bytes,1,opt,name=trust,proto3" json:"trust,omitempty"`
@@ -1925,7 +2592,7 @@ type ServiceTls struct {
 
 func (x *ServiceTls) Reset() {
 	*x = ServiceTls{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1937,7 +2604,7 @@ func (x *ServiceTls) String() string {
 func (*ServiceTls) ProtoMessage() {}
 
 func (x *ServiceTls) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +2617,7 @@ func (x *ServiceTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTls.ProtoReflect.Descriptor instead.
 func (*ServiceTls) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{22}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ServiceTls) GetTrust() string {
@@ -1984,7 +2651,7 @@ type Fallback struct {
 
 func (x *Fallback) Reset() {
 	*x = Fallback{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2663,7 @@ func (x *Fallback) String() string {
 func (*Fallback) ProtoMessage() {}
 
 func (x *Fallback) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2676,7 @@ func (x *Fallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fallback.ProtoReflect.Descriptor instead.
 func (*Fallback) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{23}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Fallback) GetClusters() []string {
@@ -2035,7 +2702,7 @@ type FailOpen struct {
 
 func (x *FailOpen) Reset() {
 	*x = FailOpen{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2714,7 @@ func (x *FailOpen) String() string {
 func (*FailOpen) ProtoMessage() {}
 
 func (x *FailOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2727,7 @@ func (x *FailOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailOpen.ProtoReflect.Descriptor instead.
 func (*FailOpen) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{24}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FailOpen) GetMode() FailOpenMode {
@@ -2081,6 +2748,8 @@ type SetPolicyRequest struct {
 	//	*SetPolicyRequest_Tls
 	//	*SetPolicyRequest_Fallback
 	//	*SetPolicyRequest_FailOpen
+	//	*SetPolicyRequest_WarmUp
+	//	*SetPolicyRequest_Zones
 	Policy        isSetPolicyRequest_Policy `protobuf_oneof:"policy"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2088,7 +2757,7 @@ type SetPolicyRequest struct {
 
 func (x *SetPolicyRequest) Reset() {
 	*x = SetPolicyRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2100,7 +2769,7 @@ func (x *SetPolicyRequest) String() string {
 func (*SetPolicyRequest) ProtoMessage() {}
 
 func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2113,7 +2782,7 @@ func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{25}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetPolicyRequest) GetNamespace() string {
@@ -2180,6 +2849,24 @@ func (x *SetPolicyRequest) GetFailOpen() *FailOpen {
 	return nil
 }
 
+func (x *SetPolicyRequest) GetWarmUp() *WarmUp {
+	if x != nil {
+		if x, ok := x.Policy.(*SetPolicyRequest_WarmUp); ok {
+			return x.WarmUp
+		}
+	}
+	return nil
+}
+
+func (x *SetPolicyRequest) GetZones() *Zones {
+	if x != nil {
+		if x, ok := x.Policy.(*SetPolicyRequest_Zones); ok {
+			return x.Zones
+		}
+	}
+	return nil
+}
+
 type isSetPolicyRequest_Policy interface {
 	isSetPolicyRequest_Policy()
 }
@@ -2200,6 +2887,14 @@ type SetPolicyRequest_FailOpen struct {
 	FailOpen *FailOpen `protobuf:"bytes,7,opt,name=fail_open,json=failOpen,proto3,oneof"`
 }
 
+type SetPolicyRequest_WarmUp struct {
+	WarmUp *WarmUp `protobuf:"bytes,8,opt,name=warm_up,json=warmUp,proto3,oneof"`
+}
+
+type SetPolicyRequest_Zones struct {
+	Zones *Zones `protobuf:"bytes,9,opt,name=zones,proto3,oneof"`
+}
+
 func (*SetPolicyRequest_Route) isSetPolicyRequest_Policy() {}
 
 func (*SetPolicyRequest_Tls) isSetPolicyRequest_Policy() {}
@@ -2208,17 +2903,22 @@ func (*SetPolicyRequest_Fallback) isSetPolicyRequest_Policy() {}
 
 func (*SetPolicyRequest_FailOpen) isSetPolicyRequest_Policy() {}
 
+func (*SetPolicyRequest_WarmUp) isSetPolicyRequest_Policy() {}
+
+func (*SetPolicyRequest_Zones) isSetPolicyRequest_Policy() {}
+
 type SetPolicyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Existed       bool                   `protobuf:"varint,2,opt,name=existed,proto3" json:"existed,omitempty"`
+	EndedGuard    string                 `protobuf:"bytes,3,opt,name=ended_guard,json=endedGuard,proto3" json:"ended_guard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetPolicyResponse) Reset() {
 	*x = SetPolicyResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2930,7 @@ func (x *SetPolicyResponse) String() string {
 func (*SetPolicyResponse) ProtoMessage() {}
 
 func (x *SetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2943,7 @@ func (x *SetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*SetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{26}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetPolicyResponse) GetHeader() *ResponseHeader {
@@ -2260,6 +2960,13 @@ func (x *SetPolicyResponse) GetExisted() bool {
 	return false
 }
 
+func (x *SetPolicyResponse) GetEndedGuard() string {
+	if x != nil {
+		return x.EndedGuard
+	}
+	return ""
+}
+
 type ListPoliciesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -2273,7 +2980,7 @@ type ListPoliciesRequest struct {
 
 func (x *ListPoliciesRequest) Reset() {
 	*x = ListPoliciesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2992,7 @@ func (x *ListPoliciesRequest) String() string {
 func (*ListPoliciesRequest) ProtoMessage() {}
 
 func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +3005,7 @@ func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*ListPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{27}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListPoliciesRequest) GetNamespace() string {
@@ -2345,6 +3052,8 @@ type TrafficPolicy struct {
 	Tls           *ServiceTls            `protobuf:"bytes,5,opt,name=tls,proto3" json:"tls,omitempty"`
 	Fallback      *Fallback              `protobuf:"bytes,6,opt,name=fallback,proto3" json:"fallback,omitempty"`
 	FailOpen      *FailOpen              `protobuf:"bytes,7,opt,name=fail_open,json=failOpen,proto3" json:"fail_open,omitempty"`
+	WarmUp        *WarmUp                `protobuf:"bytes,8,opt,name=warm_up,json=warmUp,proto3" json:"warm_up,omitempty"`
+	Zones         *Zones                 `protobuf:"bytes,9,opt,name=zones,proto3" json:"zones,omitempty"`
 	Identity      string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`
 	TimeMs        uint64                 `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	Revision      uint64                 `protobuf:"varint,12,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -2354,7 +3063,7 @@ type TrafficPolicy struct {
 
 func (x *TrafficPolicy) Reset() {
 	*x = TrafficPolicy{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2366,7 +3075,7 @@ func (x *TrafficPolicy) String() string {
 func (*TrafficPolicy) ProtoMessage() {}
 
 func (x *TrafficPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2379,7 +3088,7 @@ func (x *TrafficPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficPolicy.ProtoReflect.Descriptor instead.
 func (*TrafficPolicy) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{28}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TrafficPolicy) GetNamespace() string {
@@ -2431,6 +3140,20 @@ func (x *TrafficPolicy) GetFailOpen() *FailOpen {
 	return nil
 }
 
+func (x *TrafficPolicy) GetWarmUp() *WarmUp {
+	if x != nil {
+		return x.WarmUp
+	}
+	return nil
+}
+
+func (x *TrafficPolicy) GetZones() *Zones {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
 func (x *TrafficPolicy) GetIdentity() string {
 	if x != nil {
 		return x.Identity
@@ -2462,7 +3185,7 @@ type ListPoliciesResponse struct {
 
 func (x *ListPoliciesResponse) Reset() {
 	*x = ListPoliciesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +3197,7 @@ func (x *ListPoliciesResponse) String() string {
 func (*ListPoliciesResponse) ProtoMessage() {}
 
 func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +3210,7 @@ func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*ListPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{29}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListPoliciesResponse) GetHeader() *ResponseHeader {
@@ -2517,7 +3240,7 @@ type SetRemoteRequest struct {
 
 func (x *SetRemoteRequest) Reset() {
 	*x = SetRemoteRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +3252,7 @@ func (x *SetRemoteRequest) String() string {
 func (*SetRemoteRequest) ProtoMessage() {}
 
 func (x *SetRemoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +3265,7 @@ func (x *SetRemoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRemoteRequest.ProtoReflect.Descriptor instead.
 func (*SetRemoteRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{30}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetRemoteRequest) GetName() string {
@@ -2590,7 +3313,7 @@ type SetRemoteResponse struct {
 
 func (x *SetRemoteResponse) Reset() {
 	*x = SetRemoteResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +3325,7 @@ func (x *SetRemoteResponse) String() string {
 func (*SetRemoteResponse) ProtoMessage() {}
 
 func (x *SetRemoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +3338,7 @@ func (x *SetRemoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRemoteResponse.ProtoReflect.Descriptor instead.
 func (*SetRemoteResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{31}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetRemoteResponse) GetHeader() *ResponseHeader {
@@ -2640,7 +3363,7 @@ type ListRemotesRequest struct {
 
 func (x *ListRemotesRequest) Reset() {
 	*x = ListRemotesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +3375,7 @@ func (x *ListRemotesRequest) String() string {
 func (*ListRemotesRequest) ProtoMessage() {}
 
 func (x *ListRemotesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +3388,7 @@ func (x *ListRemotesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRemotesRequest.ProtoReflect.Descriptor instead.
 func (*ListRemotesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{32}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{39}
 }
 
 type RemoteReport struct {
@@ -2685,7 +3408,7 @@ type RemoteReport struct {
 
 func (x *RemoteReport) Reset() {
 	*x = RemoteReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +3420,7 @@ func (x *RemoteReport) String() string {
 func (*RemoteReport) ProtoMessage() {}
 
 func (x *RemoteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +3433,7 @@ func (x *RemoteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteReport.ProtoReflect.Descriptor instead.
 func (*RemoteReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{33}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoteReport) GetName() string {
@@ -2788,7 +3511,7 @@ type ListRemotesResponse struct {
 
 func (x *ListRemotesResponse) Reset() {
 	*x = ListRemotesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2800,7 +3523,7 @@ func (x *ListRemotesResponse) String() string {
 func (*ListRemotesResponse) ProtoMessage() {}
 
 func (x *ListRemotesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2813,7 +3536,7 @@ func (x *ListRemotesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRemotesResponse.ProtoReflect.Descriptor instead.
 func (*ListRemotesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{34}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListRemotesResponse) GetHeader() *ResponseHeader {
@@ -2855,7 +3578,7 @@ type ListWatchersRequest struct {
 
 func (x *ListWatchersRequest) Reset() {
 	*x = ListWatchersRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2867,7 +3590,7 @@ func (x *ListWatchersRequest) String() string {
 func (*ListWatchersRequest) ProtoMessage() {}
 
 func (x *ListWatchersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2880,7 +3603,7 @@ func (x *ListWatchersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatchersRequest.ProtoReflect.Descriptor instead.
 func (*ListWatchersRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{35}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListWatchersRequest) GetNamespace() string {
@@ -2917,7 +3640,7 @@ type Watcher struct {
 
 func (x *Watcher) Reset() {
 	*x = Watcher{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2929,7 +3652,7 @@ func (x *Watcher) String() string {
 func (*Watcher) ProtoMessage() {}
 
 func (x *Watcher) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2942,7 +3665,7 @@ func (x *Watcher) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watcher.ProtoReflect.Descriptor instead.
 func (*Watcher) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{36}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Watcher) GetMember() string {
@@ -2992,7 +3715,7 @@ type RecentCaller struct {
 
 func (x *RecentCaller) Reset() {
 	*x = RecentCaller{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3727,7 @@ func (x *RecentCaller) String() string {
 func (*RecentCaller) ProtoMessage() {}
 
 func (x *RecentCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3740,7 @@ func (x *RecentCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentCaller.ProtoReflect.Descriptor instead.
 func (*RecentCaller) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{37}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RecentCaller) GetVia() string {
@@ -3061,7 +3784,7 @@ type ListWatchersResponse struct {
 
 func (x *ListWatchersResponse) Reset() {
 	*x = ListWatchersResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3796,7 @@ func (x *ListWatchersResponse) String() string {
 func (*ListWatchersResponse) ProtoMessage() {}
 
 func (x *ListWatchersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3809,7 @@ func (x *ListWatchersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatchersResponse.ProtoReflect.Descriptor instead.
 func (*ListWatchersResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{38}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListWatchersResponse) GetHeader() *ResponseHeader {
@@ -3135,7 +3858,7 @@ type ReportHealthRequest struct {
 
 func (x *ReportHealthRequest) Reset() {
 	*x = ReportHealthRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3870,7 @@ func (x *ReportHealthRequest) String() string {
 func (*ReportHealthRequest) ProtoMessage() {}
 
 func (x *ReportHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3883,7 @@ func (x *ReportHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportHealthRequest.ProtoReflect.Descriptor instead.
 func (*ReportHealthRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{39}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReportHealthRequest) GetKey() *InstanceKey {
@@ -3193,7 +3916,7 @@ type ReportHealthResponse struct {
 
 func (x *ReportHealthResponse) Reset() {
 	*x = ReportHealthResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3928,7 @@ func (x *ReportHealthResponse) String() string {
 func (*ReportHealthResponse) ProtoMessage() {}
 
 func (x *ReportHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3941,7 @@ func (x *ReportHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportHealthResponse.ProtoReflect.Descriptor instead.
 func (*ReportHealthResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{40}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReportHealthResponse) GetTtlMs() uint64 {
@@ -3245,7 +3968,7 @@ type CallDigest struct {
 
 func (x *CallDigest) Reset() {
 	*x = CallDigest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3980,7 @@ func (x *CallDigest) String() string {
 func (*CallDigest) ProtoMessage() {}
 
 func (x *CallDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3993,7 @@ func (x *CallDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDigest.ProtoReflect.Descriptor instead.
 func (*CallDigest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{41}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CallDigest) GetNamespace() string {
@@ -3346,7 +4069,7 @@ type LatencyBuckets struct {
 
 func (x *LatencyBuckets) Reset() {
 	*x = LatencyBuckets{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3358,7 +4081,7 @@ func (x *LatencyBuckets) String() string {
 func (*LatencyBuckets) ProtoMessage() {}
 
 func (x *LatencyBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3371,7 +4094,7 @@ func (x *LatencyBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatencyBuckets.ProtoReflect.Descriptor instead.
 func (*LatencyBuckets) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{42}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LatencyBuckets) GetFirst() uint32 {
@@ -3401,7 +4124,7 @@ type InstanceDigest struct {
 
 func (x *InstanceDigest) Reset() {
 	*x = InstanceDigest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +4136,7 @@ func (x *InstanceDigest) String() string {
 func (*InstanceDigest) ProtoMessage() {}
 
 func (x *InstanceDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +4149,7 @@ func (x *InstanceDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceDigest.ProtoReflect.Descriptor instead.
 func (*InstanceDigest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{43}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *InstanceDigest) GetDigest() uint32 {
@@ -3477,7 +4200,7 @@ type ReportCallsRequest struct {
 
 func (x *ReportCallsRequest) Reset() {
 	*x = ReportCallsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +4212,7 @@ func (x *ReportCallsRequest) String() string {
 func (*ReportCallsRequest) ProtoMessage() {}
 
 func (x *ReportCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +4225,7 @@ func (x *ReportCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportCallsRequest.ProtoReflect.Descriptor instead.
 func (*ReportCallsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{44}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReportCallsRequest) GetNamespace() string {
@@ -3549,7 +4272,7 @@ type ReportCallsResponse struct {
 
 func (x *ReportCallsResponse) Reset() {
 	*x = ReportCallsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +4284,7 @@ func (x *ReportCallsResponse) String() string {
 func (*ReportCallsResponse) ProtoMessage() {}
 
 func (x *ReportCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +4297,7 @@ func (x *ReportCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportCallsResponse.ProtoReflect.Descriptor instead.
 func (*ReportCallsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{45}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportCallsResponse) GetNextMs() uint64 {
@@ -3595,7 +4318,7 @@ type GetMapRequest struct {
 
 func (x *GetMapRequest) Reset() {
 	*x = GetMapRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3607,7 +4330,7 @@ func (x *GetMapRequest) String() string {
 func (*GetMapRequest) ProtoMessage() {}
 
 func (x *GetMapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3620,7 +4343,7 @@ func (x *GetMapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMapRequest.ProtoReflect.Descriptor instead.
 func (*GetMapRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{46}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetMapRequest) GetNamespace() string {
@@ -3662,7 +4385,7 @@ type MapArrow struct {
 
 func (x *MapArrow) Reset() {
 	*x = MapArrow{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3674,7 +4397,7 @@ func (x *MapArrow) String() string {
 func (*MapArrow) ProtoMessage() {}
 
 func (x *MapArrow) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3687,7 +4410,7 @@ func (x *MapArrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapArrow.ProtoReflect.Descriptor instead.
 func (*MapArrow) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{47}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MapArrow) GetCaller() string {
@@ -3773,7 +4496,7 @@ type VersionFigures struct {
 
 func (x *VersionFigures) Reset() {
 	*x = VersionFigures{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +4508,7 @@ func (x *VersionFigures) String() string {
 func (*VersionFigures) ProtoMessage() {}
 
 func (x *VersionFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +4521,7 @@ func (x *VersionFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionFigures.ProtoReflect.Descriptor instead.
 func (*VersionFigures) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *VersionFigures) GetVersion() string {
@@ -3848,7 +4571,7 @@ type GetMapResponse struct {
 
 func (x *GetMapResponse) Reset() {
 	*x = GetMapResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +4583,7 @@ func (x *GetMapResponse) String() string {
 func (*GetMapResponse) ProtoMessage() {}
 
 func (x *GetMapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +4596,7 @@ func (x *GetMapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMapResponse.ProtoReflect.Descriptor instead.
 func (*GetMapResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetMapResponse) GetHeader() *ResponseHeader {
@@ -3915,7 +4638,7 @@ type GetCallStatsRequest struct {
 
 func (x *GetCallStatsRequest) Reset() {
 	*x = GetCallStatsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3927,7 +4650,7 @@ func (x *GetCallStatsRequest) String() string {
 func (*GetCallStatsRequest) ProtoMessage() {}
 
 func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3940,7 +4663,7 @@ func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallStatsRequest.ProtoReflect.Descriptor instead.
 func (*GetCallStatsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetCallStatsRequest) GetNamespace() string {
@@ -3976,7 +4699,7 @@ type CallCounts struct {
 
 func (x *CallCounts) Reset() {
 	*x = CallCounts{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4711,7 @@ func (x *CallCounts) String() string {
 func (*CallCounts) ProtoMessage() {}
 
 func (x *CallCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4724,7 @@ func (x *CallCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallCounts.ProtoReflect.Descriptor instead.
 func (*CallCounts) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CallCounts) GetCalls() uint64 {
@@ -4046,7 +4769,7 @@ type VersionStats struct {
 
 func (x *VersionStats) Reset() {
 	*x = VersionStats{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4058,7 +4781,7 @@ func (x *VersionStats) String() string {
 func (*VersionStats) ProtoMessage() {}
 
 func (x *VersionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4071,7 +4794,7 @@ func (x *VersionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionStats.ProtoReflect.Descriptor instead.
 func (*VersionStats) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *VersionStats) GetNamespace() string {
@@ -4130,7 +4853,7 @@ type GetCallStatsResponse struct {
 
 func (x *GetCallStatsResponse) Reset() {
 	*x = GetCallStatsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4142,7 +4865,7 @@ func (x *GetCallStatsResponse) String() string {
 func (*GetCallStatsResponse) ProtoMessage() {}
 
 func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4155,7 +4878,7 @@ func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallStatsResponse.ProtoReflect.Descriptor instead.
 func (*GetCallStatsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetCallStatsResponse) GetHeader() *ResponseHeader {
@@ -4214,7 +4937,7 @@ type RecentStats struct {
 
 func (x *RecentStats) Reset() {
 	*x = RecentStats{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4226,7 +4949,7 @@ func (x *RecentStats) String() string {
 func (*RecentStats) ProtoMessage() {}
 
 func (x *RecentStats) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4239,7 +4962,7 @@ func (x *RecentStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentStats.ProtoReflect.Descriptor instead.
 func (*RecentStats) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RecentStats) GetTotal() *RecentFigures {
@@ -4299,7 +5022,7 @@ type RecentFigures struct {
 
 func (x *RecentFigures) Reset() {
 	*x = RecentFigures{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +5034,7 @@ func (x *RecentFigures) String() string {
 func (*RecentFigures) ProtoMessage() {}
 
 func (x *RecentFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +5047,7 @@ func (x *RecentFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentFigures.ProtoReflect.Descriptor instead.
 func (*RecentFigures) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RecentFigures) GetVersion() string {
@@ -4386,7 +5109,7 @@ type ListHostsRequest struct {
 
 func (x *ListHostsRequest) Reset() {
 	*x = ListHostsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +5121,7 @@ func (x *ListHostsRequest) String() string {
 func (*ListHostsRequest) ProtoMessage() {}
 
 func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +5134,7 @@ func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHostsRequest.ProtoReflect.Descriptor instead.
 func (*ListHostsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListHostsRequest) GetConsistency() Consistency {
@@ -4445,7 +5168,7 @@ type HostSummary struct {
 
 func (x *HostSummary) Reset() {
 	*x = HostSummary{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +5180,7 @@ func (x *HostSummary) String() string {
 func (*HostSummary) ProtoMessage() {}
 
 func (x *HostSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +5193,7 @@ func (x *HostSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostSummary.ProtoReflect.Descriptor instead.
 func (*HostSummary) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *HostSummary) GetHost() string {
@@ -4550,7 +5273,7 @@ type ZoneSummary struct {
 
 func (x *ZoneSummary) Reset() {
 	*x = ZoneSummary{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +5285,7 @@ func (x *ZoneSummary) String() string {
 func (*ZoneSummary) ProtoMessage() {}
 
 func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +5298,7 @@ func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneSummary.ProtoReflect.Descriptor instead.
 func (*ZoneSummary) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ZoneSummary) GetZone() string {
@@ -4632,7 +5355,7 @@ type ListHostsResponse struct {
 
 func (x *ListHostsResponse) Reset() {
 	*x = ListHostsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +5367,7 @@ func (x *ListHostsResponse) String() string {
 func (*ListHostsResponse) ProtoMessage() {}
 
 func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +5380,7 @@ func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHostsResponse.ProtoReflect.Descriptor instead.
 func (*ListHostsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListHostsResponse) GetHeader() *ResponseHeader {
@@ -4700,7 +5423,7 @@ type SearchInstancesRequest struct {
 
 func (x *SearchInstancesRequest) Reset() {
 	*x = SearchInstancesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +5435,7 @@ func (x *SearchInstancesRequest) String() string {
 func (*SearchInstancesRequest) ProtoMessage() {}
 
 func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +5448,7 @@ func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInstancesRequest.ProtoReflect.Descriptor instead.
 func (*SearchInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SearchInstancesRequest) GetText() string {
@@ -4769,7 +5492,7 @@ type ServiceMatch struct {
 
 func (x *ServiceMatch) Reset() {
 	*x = ServiceMatch{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +5504,7 @@ func (x *ServiceMatch) String() string {
 func (*ServiceMatch) ProtoMessage() {}
 
 func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +5517,7 @@ func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceMatch.ProtoReflect.Descriptor instead.
 func (*ServiceMatch) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ServiceMatch) GetNamespace() string {
@@ -4846,7 +5569,7 @@ type SearchInstancesResponse struct {
 
 func (x *SearchInstancesResponse) Reset() {
 	*x = SearchInstancesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4858,7 +5581,7 @@ func (x *SearchInstancesResponse) String() string {
 func (*SearchInstancesResponse) ProtoMessage() {}
 
 func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +5594,7 @@ func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInstancesResponse.ProtoReflect.Descriptor instead.
 func (*SearchInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{62}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SearchInstancesResponse) GetHeader() *ResponseHeader {
@@ -4925,7 +5648,7 @@ type ListDrainsRequest struct {
 
 func (x *ListDrainsRequest) Reset() {
 	*x = ListDrainsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5660,7 @@ func (x *ListDrainsRequest) String() string {
 func (*ListDrainsRequest) ProtoMessage() {}
 
 func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5673,7 @@ func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrainsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrainsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{63}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListDrainsRequest) GetConsistency() Consistency {
@@ -4971,7 +5694,7 @@ type ServiceDrain struct {
 
 func (x *ServiceDrain) Reset() {
 	*x = ServiceDrain{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5706,7 @@ func (x *ServiceDrain) String() string {
 func (*ServiceDrain) ProtoMessage() {}
 
 func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5719,7 @@ func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceDrain.ProtoReflect.Descriptor instead.
 func (*ServiceDrain) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{64}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ServiceDrain) GetNamespace() string {
@@ -5030,7 +5753,7 @@ type ListDrainsResponse struct {
 
 func (x *ListDrainsResponse) Reset() {
 	*x = ListDrainsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5042,7 +5765,7 @@ func (x *ListDrainsResponse) String() string {
 func (*ListDrainsResponse) ProtoMessage() {}
 
 func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5778,7 @@ func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrainsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrainsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{65}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListDrainsResponse) GetHeader() *ResponseHeader {
@@ -5229,10 +5952,56 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\aexisted\x18\x02 \x01(\bR\aexisted\"B\n" +
 	"\fVersionShare\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
-	"\apercent\x18\x02 \x01(\rR\apercent\"h\n" +
+	"\apercent\x18\x02 \x01(\rR\apercent\"\xce\x01\n" +
 	"\x05Route\x127\n" +
 	"\x06shares\x18\x01 \x03(\v2\x1f.rollcall.goclient.VersionShareR\x06shares\x12&\n" +
-	"\x0freview_after_ms\x18\x02 \x01(\x04R\rreviewAfterMs\"Z\n" +
+	"\x0freview_after_ms\x18\x02 \x01(\x04R\rreviewAfterMs\x12.\n" +
+	"\x05guard\x18\x03 \x01(\v2\x18.rollcall.goclient.GuardR\x05guard\x12$\n" +
+	"\vif_revision\x18\x04 \x01(\x04H\x00R\n" +
+	"ifRevision\x88\x01\x01B\x0e\n" +
+	"\f_if_revision\"\xc2\x02\n" +
+	"\x05Guard\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1c\n" +
+	"\treporters\x18\x02 \x03(\tR\treporters\x12\x14\n" +
+	"\x05steps\x18\x03 \x03(\rR\x05steps\x12 \n" +
+	"\fstep_time_ms\x18\x04 \x01(\x04R\n" +
+	"stepTimeMs\x12\x1b\n" +
+	"\tmin_calls\x18\x05 \x01(\rR\bminCalls\x123\n" +
+	"\x05state\x18\x06 \x01(\x0e2\x1d.rollcall.goclient.GuardStateR\x05state\x127\n" +
+	"\x06former\x18\a \x03(\v2\x1f.rollcall.goclient.VersionShareR\x06former\x12\"\n" +
+	"\rstart_time_ms\x18\b \x01(\x04R\vstartTimeMs\x12\x1a\n" +
+	"\bevidence\x18\t \x01(\tR\bevidence\"K\n" +
+	"\x11GetRolloutRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\"\xc9\x01\n" +
+	"\x12GetRolloutResponse\x129\n" +
+	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x128\n" +
+	"\x06policy\x18\x02 \x01(\v2 .rollcall.goclient.TrafficPolicyR\x06policy\x12>\n" +
+	"\bprogress\x18\x03 \x01(\v2\".rollcall.goclient.RolloutProgressR\bprogress\"\xf2\x02\n" +
+	"\x0fRolloutProgress\x12;\n" +
+	"\averdict\x18\x01 \x01(\x0e2!.rollcall.goclient.RolloutVerdictR\averdict\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x17\n" +
+	"\astep_ms\x18\x03 \x01(\x04R\x06stepMs\x12\x1d\n" +
+	"\n" +
+	"step_calls\x18\x04 \x01(\x04R\tstepCalls\x128\n" +
+	"\x06canary\x18\x05 \x01(\v2 .rollcall.goclient.ComparedCallsR\x06canary\x128\n" +
+	"\x06others\x18\x06 \x01(\v2 .rollcall.goclient.ComparedCallsR\x06others\x12\x17\n" +
+	"\aslow_us\x18\a \x01(\x04R\x06slowUs\x12'\n" +
+	"\x0frevealed_errors\x18\b \x01(\rR\x0erevealedErrors\x12\x1c\n" +
+	"\treporters\x18\t \x03(\tR\treporters\"\xa2\x01\n" +
+	"\rComparedCalls\x12\x14\n" +
+	"\x05calls\x18\x01 \x01(\x04R\x05calls\x12\x16\n" +
+	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12#\n" +
+	"\rclient_errors\x18\x03 \x01(\x04R\fclientErrors\x12\x1f\n" +
+	"\vtimed_calls\x18\x04 \x01(\x04R\n" +
+	"timedCalls\x12\x1d\n" +
+	"\n" +
+	"slow_calls\x18\x05 \x01(\x04R\tslowCalls\")\n" +
+	"\x06WarmUp\x12\x1f\n" +
+	"\vduration_ms\x18\x01 \x01(\x04R\n" +
+	"durationMs\"8\n" +
+	"\x05Zones\x12/\n" +
+	"\x04mode\x18\x01 \x01(\x0e2\x1b.rollcall.goclient.ZoneModeR\x04mode\"Z\n" +
 	"\n" +
 	"ServiceTls\x12\x14\n" +
 	"\x05trust\x18\x01 \x01(\tR\x05trust\x12 \n" +
@@ -5242,7 +6011,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\bclusters\x18\x01 \x03(\tR\bclusters\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\rR\aatLeast\"?\n" +
 	"\bFailOpen\x123\n" +
-	"\x04mode\x18\x01 \x01(\x0e2\x1f.rollcall.goclient.FailOpenModeR\x04mode\"\xc8\x02\n" +
+	"\x04mode\x18\x01 \x01(\x0e2\x1f.rollcall.goclient.FailOpenModeR\x04mode\"\xb0\x03\n" +
 	"\x10SetPolicyRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x16\n" +
@@ -5250,17 +6019,21 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x05route\x18\x04 \x01(\v2\x18.rollcall.goclient.RouteH\x00R\x05route\x121\n" +
 	"\x03tls\x18\x05 \x01(\v2\x1d.rollcall.goclient.ServiceTlsH\x00R\x03tls\x129\n" +
 	"\bfallback\x18\x06 \x01(\v2\x1b.rollcall.goclient.FallbackH\x00R\bfallback\x12:\n" +
-	"\tfail_open\x18\a \x01(\v2\x1b.rollcall.goclient.FailOpenH\x00R\bfailOpenB\b\n" +
-	"\x06policy\"h\n" +
+	"\tfail_open\x18\a \x01(\v2\x1b.rollcall.goclient.FailOpenH\x00R\bfailOpen\x124\n" +
+	"\awarm_up\x18\b \x01(\v2\x19.rollcall.goclient.WarmUpH\x00R\x06warmUp\x120\n" +
+	"\x05zones\x18\t \x01(\v2\x18.rollcall.goclient.ZonesH\x00R\x05zonesB\b\n" +
+	"\x06policy\"\x89\x01\n" +
 	"\x11SetPolicyResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x18\n" +
-	"\aexisted\x18\x02 \x01(\bR\aexisted\"\xcc\x01\n" +
+	"\aexisted\x18\x02 \x01(\bR\aexisted\x12\x1f\n" +
+	"\vended_guard\x18\x03 \x01(\tR\n" +
+	"endedGuard\"\xcc\x01\n" +
 	"\x13ListPoliciesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
 	"\ahistory\x18\x03 \x01(\bR\ahistory\x12@\n" +
 	"\vconsistency\x18\x04 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12!\n" +
-	"\fmin_revision\x18\x05 \x01(\x04R\vminRevision\"\x84\x03\n" +
+	"\fmin_revision\x18\x05 \x01(\x04R\vminRevision\"\xe8\x03\n" +
 	"\rTrafficPolicy\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x16\n" +
@@ -5268,7 +6041,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x05route\x18\x04 \x01(\v2\x18.rollcall.goclient.RouteR\x05route\x12/\n" +
 	"\x03tls\x18\x05 \x01(\v2\x1d.rollcall.goclient.ServiceTlsR\x03tls\x127\n" +
 	"\bfallback\x18\x06 \x01(\v2\x1b.rollcall.goclient.FallbackR\bfallback\x128\n" +
-	"\tfail_open\x18\a \x01(\v2\x1b.rollcall.goclient.FailOpenR\bfailOpen\x12\x1a\n" +
+	"\tfail_open\x18\a \x01(\v2\x1b.rollcall.goclient.FailOpenR\bfailOpen\x122\n" +
+	"\awarm_up\x18\b \x01(\v2\x19.rollcall.goclient.WarmUpR\x06warmUp\x12.\n" +
+	"\x05zones\x18\t \x01(\v2\x18.rollcall.goclient.ZonesR\x05zones\x12\x1a\n" +
 	"\bidentity\x18\n" +
 	" \x01(\tR\bidentity\x12\x17\n" +
 	"\atime_ms\x18\v \x01(\x04R\x06timeMs\x12\x1a\n" +
@@ -5491,11 +6266,28 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x17MISSING_STATE_UNCHECKED\x10\x01\x12\x19\n" +
 	"\x15MISSING_STATE_PASSING\x10\x02\x12\x18\n" +
 	"\x14MISSING_STATE_SILENT\x10\x03*z\n" +
+	"\n" +
+	"GuardState\x12\x1b\n" +
+	"\x17GUARD_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14GUARD_STATE_WATCHING\x10\x01\x12\x1b\n" +
+	"\x17GUARD_STATE_ROLLED_BACK\x10\x02\x12\x18\n" +
+	"\x14GUARD_STATE_PROMOTED\x10\x03*\xc5\x01\n" +
+	"\x0eRolloutVerdict\x12\x1f\n" +
+	"\x1bROLLOUT_VERDICT_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19ROLLOUT_VERDICT_UNDECIDED\x10\x01\x12\x1a\n" +
+	"\x16ROLLOUT_VERDICT_PASSED\x10\x02\x12\x1b\n" +
+	"\x17ROLLOUT_VERDICT_SUSPECT\x10\x03\x12\x1d\n" +
+	"\x19ROLLOUT_VERDICT_REJECTING\x10\x04\x12\x1b\n" +
+	"\x17ROLLOUT_VERDICT_FAILING\x10\x05*P\n" +
+	"\bZoneMode\x12\x19\n" +
+	"\x15ZONE_MODE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12ZONE_MODE_BALANCED\x10\x01\x12\x11\n" +
+	"\rZONE_MODE_OFF\x10\x02*z\n" +
 	"\fFailOpenMode\x12\x1e\n" +
 	"\x1aFAIL_OPEN_MODE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12FAIL_OPEN_MODE_OFF\x10\x01\x12\x19\n" +
 	"\x15FAIL_OPEN_MODE_CHECKS\x10\x02\x12\x17\n" +
-	"\x13FAIL_OPEN_MODE_FULL\x10\x032\xfa\v\n" +
+	"\x13FAIL_OPEN_MODE_FULL\x10\x032\xd5\f\n" +
 	"\aTraffic\x12P\n" +
 	"\aResolve\x12!.rollcall.goclient.ResolveRequest\x1a\".rollcall.goclient.ResolveResponse\x12Q\n" +
 	"\x06Follow\x12 .rollcall.goclient.FollowRequest\x1a!.rollcall.goclient.FollowResponse(\x010\x01\x12P\n" +
@@ -5503,7 +6295,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x05Drain\x12\x1f.rollcall.goclient.DrainRequest\x1a .rollcall.goclient.DrainResponse\x12P\n" +
 	"\aUndrain\x12!.rollcall.goclient.UndrainRequest\x1a\".rollcall.goclient.UndrainResponse\x12V\n" +
 	"\tSetPolicy\x12#.rollcall.goclient.SetPolicyRequest\x1a$.rollcall.goclient.SetPolicyResponse\x12_\n" +
-	"\fListPolicies\x12&.rollcall.goclient.ListPoliciesRequest\x1a'.rollcall.goclient.ListPoliciesResponse\x12V\n" +
+	"\fListPolicies\x12&.rollcall.goclient.ListPoliciesRequest\x1a'.rollcall.goclient.ListPoliciesResponse\x12Y\n" +
+	"\n" +
+	"GetRollout\x12$.rollcall.goclient.GetRolloutRequest\x1a%.rollcall.goclient.GetRolloutResponse\x12V\n" +
 	"\tSetRemote\x12#.rollcall.goclient.SetRemoteRequest\x1a$.rollcall.goclient.SetRemoteResponse\x12\\\n" +
 	"\vListRemotes\x12%.rollcall.goclient.ListRemotesRequest\x1a&.rollcall.goclient.ListRemotesResponse\x12_\n" +
 	"\fListWatchers\x12&.rollcall.goclient.ListWatchersRequest\x1a'.rollcall.goclient.ListWatchersResponse\x12_\n" +
@@ -5528,206 +6322,232 @@ func file_rollcall_goclient_traffic_proto_rawDescGZIP() []byte {
 	return file_rollcall_goclient_traffic_proto_rawDescData
 }
 
-var file_rollcall_goclient_traffic_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_rollcall_goclient_traffic_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_rollcall_goclient_traffic_proto_goTypes = []any{
 	(MissingState)(0),               // 0: rollcall.goclient.MissingState
-	(FailOpenMode)(0),               // 1: rollcall.goclient.FailOpenMode
-	(*ResolveRequest)(nil),          // 2: rollcall.goclient.ResolveRequest
-	(*ResolvedEndpoint)(nil),        // 3: rollcall.goclient.ResolvedEndpoint
-	(*ResolveResponse)(nil),         // 4: rollcall.goclient.ResolveResponse
-	(*FollowRequest)(nil),           // 5: rollcall.goclient.FollowRequest
-	(*FollowOpen)(nil),              // 6: rollcall.goclient.FollowOpen
-	(*FollowResponse)(nil),          // 7: rollcall.goclient.FollowResponse
-	(*Target)(nil),                  // 8: rollcall.goclient.Target
-	(*ExplainRequest)(nil),          // 9: rollcall.goclient.ExplainRequest
-	(*LeaseReport)(nil),             // 10: rollcall.goclient.LeaseReport
-	(*CheckReport)(nil),             // 11: rollcall.goclient.CheckReport
-	(*InstanceReport)(nil),          // 12: rollcall.goclient.InstanceReport
-	(*ExplainResponse)(nil),         // 13: rollcall.goclient.ExplainResponse
-	(*ExpiryReport)(nil),            // 14: rollcall.goclient.ExpiryReport
-	(*MissingInstance)(nil),         // 15: rollcall.goclient.MissingInstance
-	(*FallbackReport)(nil),          // 16: rollcall.goclient.FallbackReport
-	(*FallbackPlace)(nil),           // 17: rollcall.goclient.FallbackPlace
-	(*DrainRequest)(nil),            // 18: rollcall.goclient.DrainRequest
-	(*DrainResponse)(nil),           // 19: rollcall.goclient.DrainResponse
-	(*UndrainRequest)(nil),          // 20: rollcall.goclient.UndrainRequest
-	(*UndrainResponse)(nil),         // 21: rollcall.goclient.UndrainResponse
-	(*VersionShare)(nil),            // 22: rollcall.goclient.VersionShare
-	(*Route)(nil),                   // 23: rollcall.goclient.Route
-	(*ServiceTls)(nil),              // 24: rollcall.goclient.ServiceTls
-	(*Fallback)(nil),                // 25: rollcall.goclient.Fallback
-	(*FailOpen)(nil),                // 26: rollcall.goclient.FailOpen
-	(*SetPolicyRequest)(nil),        // 27: rollcall.goclient.SetPolicyRequest
-	(*SetPolicyResponse)(nil),       // 28: rollcall.goclient.SetPolicyResponse
-	(*ListPoliciesRequest)(nil),     // 29: rollcall.goclient.ListPoliciesRequest
-	(*TrafficPolicy)(nil),           // 30: rollcall.goclient.TrafficPolicy
-	(*ListPoliciesResponse)(nil),    // 31: rollcall.goclient.ListPoliciesResponse
-	(*SetRemoteRequest)(nil),        // 32: rollcall.goclient.SetRemoteRequest
-	(*SetRemoteResponse)(nil),       // 33: rollcall.goclient.SetRemoteResponse
-	(*ListRemotesRequest)(nil),      // 34: rollcall.goclient.ListRemotesRequest
-	(*RemoteReport)(nil),            // 35: rollcall.goclient.RemoteReport
-	(*ListRemotesResponse)(nil),     // 36: rollcall.goclient.ListRemotesResponse
-	(*ListWatchersRequest)(nil),     // 37: rollcall.goclient.ListWatchersRequest
-	(*Watcher)(nil),                 // 38: rollcall.goclient.Watcher
-	(*RecentCaller)(nil),            // 39: rollcall.goclient.RecentCaller
-	(*ListWatchersResponse)(nil),    // 40: rollcall.goclient.ListWatchersResponse
-	(*ReportHealthRequest)(nil),     // 41: rollcall.goclient.ReportHealthRequest
-	(*ReportHealthResponse)(nil),    // 42: rollcall.goclient.ReportHealthResponse
-	(*CallDigest)(nil),              // 43: rollcall.goclient.CallDigest
-	(*LatencyBuckets)(nil),          // 44: rollcall.goclient.LatencyBuckets
-	(*InstanceDigest)(nil),          // 45: rollcall.goclient.InstanceDigest
-	(*ReportCallsRequest)(nil),      // 46: rollcall.goclient.ReportCallsRequest
-	(*ReportCallsResponse)(nil),     // 47: rollcall.goclient.ReportCallsResponse
-	(*GetMapRequest)(nil),           // 48: rollcall.goclient.GetMapRequest
-	(*MapArrow)(nil),                // 49: rollcall.goclient.MapArrow
-	(*VersionFigures)(nil),          // 50: rollcall.goclient.VersionFigures
-	(*GetMapResponse)(nil),          // 51: rollcall.goclient.GetMapResponse
-	(*GetCallStatsRequest)(nil),     // 52: rollcall.goclient.GetCallStatsRequest
-	(*CallCounts)(nil),              // 53: rollcall.goclient.CallCounts
-	(*VersionStats)(nil),            // 54: rollcall.goclient.VersionStats
-	(*GetCallStatsResponse)(nil),    // 55: rollcall.goclient.GetCallStatsResponse
-	(*RecentStats)(nil),             // 56: rollcall.goclient.RecentStats
-	(*RecentFigures)(nil),           // 57: rollcall.goclient.RecentFigures
-	(*ListHostsRequest)(nil),        // 58: rollcall.goclient.ListHostsRequest
-	(*HostSummary)(nil),             // 59: rollcall.goclient.HostSummary
-	(*ZoneSummary)(nil),             // 60: rollcall.goclient.ZoneSummary
-	(*ListHostsResponse)(nil),       // 61: rollcall.goclient.ListHostsResponse
-	(*SearchInstancesRequest)(nil),  // 62: rollcall.goclient.SearchInstancesRequest
-	(*ServiceMatch)(nil),            // 63: rollcall.goclient.ServiceMatch
-	(*SearchInstancesResponse)(nil), // 64: rollcall.goclient.SearchInstancesResponse
-	(*ListDrainsRequest)(nil),       // 65: rollcall.goclient.ListDrainsRequest
-	(*ServiceDrain)(nil),            // 66: rollcall.goclient.ServiceDrain
-	(*ListDrainsResponse)(nil),      // 67: rollcall.goclient.ListDrainsResponse
-	nil,                             // 68: rollcall.goclient.Target.MetadataEntry
-	(Consistency)(0),                // 69: rollcall.goclient.Consistency
-	(*InstanceFilter)(nil),          // 70: rollcall.goclient.InstanceFilter
-	(*ResponseHeader)(nil),          // 71: rollcall.goclient.ResponseHeader
-	(CheckFailure)(0),               // 72: rollcall.goclient.CheckFailure
-	(*InstanceView)(nil),            // 73: rollcall.goclient.InstanceView
-	(*Drain)(nil),                   // 74: rollcall.goclient.Drain
-	(*DrainSelector)(nil),           // 75: rollcall.goclient.DrainSelector
-	(*InstanceKey)(nil),             // 76: rollcall.goclient.InstanceKey
+	(GuardState)(0),                 // 1: rollcall.goclient.GuardState
+	(RolloutVerdict)(0),             // 2: rollcall.goclient.RolloutVerdict
+	(ZoneMode)(0),                   // 3: rollcall.goclient.ZoneMode
+	(FailOpenMode)(0),               // 4: rollcall.goclient.FailOpenMode
+	(*ResolveRequest)(nil),          // 5: rollcall.goclient.ResolveRequest
+	(*ResolvedEndpoint)(nil),        // 6: rollcall.goclient.ResolvedEndpoint
+	(*ResolveResponse)(nil),         // 7: rollcall.goclient.ResolveResponse
+	(*FollowRequest)(nil),           // 8: rollcall.goclient.FollowRequest
+	(*FollowOpen)(nil),              // 9: rollcall.goclient.FollowOpen
+	(*FollowResponse)(nil),          // 10: rollcall.goclient.FollowResponse
+	(*Target)(nil),                  // 11: rollcall.goclient.Target
+	(*ExplainRequest)(nil),          // 12: rollcall.goclient.ExplainRequest
+	(*LeaseReport)(nil),             // 13: rollcall.goclient.LeaseReport
+	(*CheckReport)(nil),             // 14: rollcall.goclient.CheckReport
+	(*InstanceReport)(nil),          // 15: rollcall.goclient.InstanceReport
+	(*ExplainResponse)(nil),         // 16: rollcall.goclient.ExplainResponse
+	(*ExpiryReport)(nil),            // 17: rollcall.goclient.ExpiryReport
+	(*MissingInstance)(nil),         // 18: rollcall.goclient.MissingInstance
+	(*FallbackReport)(nil),          // 19: rollcall.goclient.FallbackReport
+	(*FallbackPlace)(nil),           // 20: rollcall.goclient.FallbackPlace
+	(*DrainRequest)(nil),            // 21: rollcall.goclient.DrainRequest
+	(*DrainResponse)(nil),           // 22: rollcall.goclient.DrainResponse
+	(*UndrainRequest)(nil),          // 23: rollcall.goclient.UndrainRequest
+	(*UndrainResponse)(nil),         // 24: rollcall.goclient.UndrainResponse
+	(*VersionShare)(nil),            // 25: rollcall.goclient.VersionShare
+	(*Route)(nil),                   // 26: rollcall.goclient.Route
+	(*Guard)(nil),                   // 27: rollcall.goclient.Guard
+	(*GetRolloutRequest)(nil),       // 28: rollcall.goclient.GetRolloutRequest
+	(*GetRolloutResponse)(nil),      // 29: rollcall.goclient.GetRolloutResponse
+	(*RolloutProgress)(nil),         // 30: rollcall.goclient.RolloutProgress
+	(*ComparedCalls)(nil),           // 31: rollcall.goclient.ComparedCalls
+	(*WarmUp)(nil),                  // 32: rollcall.goclient.WarmUp
+	(*Zones)(nil),                   // 33: rollcall.goclient.Zones
+	(*ServiceTls)(nil),              // 34: rollcall.goclient.ServiceTls
+	(*Fallback)(nil),                // 35: rollcall.goclient.Fallback
+	(*FailOpen)(nil),                // 36: rollcall.goclient.FailOpen
+	(*SetPolicyRequest)(nil),        // 37: rollcall.goclient.SetPolicyRequest
+	(*SetPolicyResponse)(nil),       // 38: rollcall.goclient.SetPolicyResponse
+	(*ListPoliciesRequest)(nil),     // 39: rollcall.goclient.ListPoliciesRequest
+	(*TrafficPolicy)(nil),           // 40: rollcall.goclient.TrafficPolicy
+	(*ListPoliciesResponse)(nil),    // 41: rollcall.goclient.ListPoliciesResponse
+	(*SetRemoteRequest)(nil),        // 42: rollcall.goclient.SetRemoteRequest
+	(*SetRemoteResponse)(nil),       // 43: rollcall.goclient.SetRemoteResponse
+	(*ListRemotesRequest)(nil),      // 44: rollcall.goclient.ListRemotesRequest
+	(*RemoteReport)(nil),            // 45: rollcall.goclient.RemoteReport
+	(*ListRemotesResponse)(nil),     // 46: rollcall.goclient.ListRemotesResponse
+	(*ListWatchersRequest)(nil),     // 47: rollcall.goclient.ListWatchersRequest
+	(*Watcher)(nil),                 // 48: rollcall.goclient.Watcher
+	(*RecentCaller)(nil),            // 49: rollcall.goclient.RecentCaller
+	(*ListWatchersResponse)(nil),    // 50: rollcall.goclient.ListWatchersResponse
+	(*ReportHealthRequest)(nil),     // 51: rollcall.goclient.ReportHealthRequest
+	(*ReportHealthResponse)(nil),    // 52: rollcall.goclient.ReportHealthResponse
+	(*CallDigest)(nil),              // 53: rollcall.goclient.CallDigest
+	(*LatencyBuckets)(nil),          // 54: rollcall.goclient.LatencyBuckets
+	(*InstanceDigest)(nil),          // 55: rollcall.goclient.InstanceDigest
+	(*ReportCallsRequest)(nil),      // 56: rollcall.goclient.ReportCallsRequest
+	(*ReportCallsResponse)(nil),     // 57: rollcall.goclient.ReportCallsResponse
+	(*GetMapRequest)(nil),           // 58: rollcall.goclient.GetMapRequest
+	(*MapArrow)(nil),                // 59: rollcall.goclient.MapArrow
+	(*VersionFigures)(nil),          // 60: rollcall.goclient.VersionFigures
+	(*GetMapResponse)(nil),          // 61: rollcall.goclient.GetMapResponse
+	(*GetCallStatsRequest)(nil),     // 62: rollcall.goclient.GetCallStatsRequest
+	(*CallCounts)(nil),              // 63: rollcall.goclient.CallCounts
+	(*VersionStats)(nil),            // 64: rollcall.goclient.VersionStats
+	(*GetCallStatsResponse)(nil),    // 65: rollcall.goclient.GetCallStatsResponse
+	(*RecentStats)(nil),             // 66: rollcall.goclient.RecentStats
+	(*RecentFigures)(nil),           // 67: rollcall.goclient.RecentFigures
+	(*ListHostsRequest)(nil),        // 68: rollcall.goclient.ListHostsRequest
+	(*HostSummary)(nil),             // 69: rollcall.goclient.HostSummary
+	(*ZoneSummary)(nil),             // 70: rollcall.goclient.ZoneSummary
+	(*ListHostsResponse)(nil),       // 71: rollcall.goclient.ListHostsResponse
+	(*SearchInstancesRequest)(nil),  // 72: rollcall.goclient.SearchInstancesRequest
+	(*ServiceMatch)(nil),            // 73: rollcall.goclient.ServiceMatch
+	(*SearchInstancesResponse)(nil), // 74: rollcall.goclient.SearchInstancesResponse
+	(*ListDrainsRequest)(nil),       // 75: rollcall.goclient.ListDrainsRequest
+	(*ServiceDrain)(nil),            // 76: rollcall.goclient.ServiceDrain
+	(*ListDrainsResponse)(nil),      // 77: rollcall.goclient.ListDrainsResponse
+	nil,                             // 78: rollcall.goclient.Target.MetadataEntry
+	(Consistency)(0),                // 79: rollcall.goclient.Consistency
+	(*InstanceFilter)(nil),          // 80: rollcall.goclient.InstanceFilter
+	(*ResponseHeader)(nil),          // 81: rollcall.goclient.ResponseHeader
+	(CheckFailure)(0),               // 82: rollcall.goclient.CheckFailure
+	(*InstanceView)(nil),            // 83: rollcall.goclient.InstanceView
+	(*Drain)(nil),                   // 84: rollcall.goclient.Drain
+	(*DrainSelector)(nil),           // 85: rollcall.goclient.DrainSelector
+	(*InstanceKey)(nil),             // 86: rollcall.goclient.InstanceKey
 }
 var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
-	69, // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
-	70, // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
-	71, // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	3,  // 3: rollcall.goclient.ResolveResponse.endpoints:type_name -> rollcall.goclient.ResolvedEndpoint
-	6,  // 4: rollcall.goclient.FollowRequest.open:type_name -> rollcall.goclient.FollowOpen
-	2,  // 5: rollcall.goclient.FollowOpen.query:type_name -> rollcall.goclient.ResolveRequest
-	71, // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	8,  // 7: rollcall.goclient.FollowResponse.targets:type_name -> rollcall.goclient.Target
-	1,  // 8: rollcall.goclient.FollowResponse.fail_open:type_name -> rollcall.goclient.FailOpenMode
-	3,  // 9: rollcall.goclient.Target.endpoint:type_name -> rollcall.goclient.ResolvedEndpoint
-	68, // 10: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
-	69, // 11: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
-	72, // 12: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
-	73, // 13: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
-	10, // 14: rollcall.goclient.InstanceReport.lease:type_name -> rollcall.goclient.LeaseReport
-	11, // 15: rollcall.goclient.InstanceReport.checks:type_name -> rollcall.goclient.CheckReport
-	71, // 16: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	12, // 17: rollcall.goclient.ExplainResponse.instances:type_name -> rollcall.goclient.InstanceReport
-	74, // 18: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
-	16, // 19: rollcall.goclient.ExplainResponse.fallback:type_name -> rollcall.goclient.FallbackReport
-	14, // 20: rollcall.goclient.ExplainResponse.expiry:type_name -> rollcall.goclient.ExpiryReport
-	15, // 21: rollcall.goclient.ExpiryReport.instances:type_name -> rollcall.goclient.MissingInstance
-	0,  // 22: rollcall.goclient.MissingInstance.state:type_name -> rollcall.goclient.MissingState
-	17, // 23: rollcall.goclient.FallbackReport.places:type_name -> rollcall.goclient.FallbackPlace
-	75, // 24: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	71, // 25: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	75, // 26: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	71, // 27: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	22, // 28: rollcall.goclient.Route.shares:type_name -> rollcall.goclient.VersionShare
-	1,  // 29: rollcall.goclient.FailOpen.mode:type_name -> rollcall.goclient.FailOpenMode
-	23, // 30: rollcall.goclient.SetPolicyRequest.route:type_name -> rollcall.goclient.Route
-	24, // 31: rollcall.goclient.SetPolicyRequest.tls:type_name -> rollcall.goclient.ServiceTls
-	25, // 32: rollcall.goclient.SetPolicyRequest.fallback:type_name -> rollcall.goclient.Fallback
-	26, // 33: rollcall.goclient.SetPolicyRequest.fail_open:type_name -> rollcall.goclient.FailOpen
-	71, // 34: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	69, // 35: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	23, // 36: rollcall.goclient.TrafficPolicy.route:type_name -> rollcall.goclient.Route
-	24, // 37: rollcall.goclient.TrafficPolicy.tls:type_name -> rollcall.goclient.ServiceTls
-	25, // 38: rollcall.goclient.TrafficPolicy.fallback:type_name -> rollcall.goclient.Fallback
-	26, // 39: rollcall.goclient.TrafficPolicy.fail_open:type_name -> rollcall.goclient.FailOpen
-	71, // 40: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	30, // 41: rollcall.goclient.ListPoliciesResponse.policies:type_name -> rollcall.goclient.TrafficPolicy
-	71, // 42: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	71, // 43: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	35, // 44: rollcall.goclient.ListRemotesResponse.remotes:type_name -> rollcall.goclient.RemoteReport
-	16, // 45: rollcall.goclient.ListRemotesResponse.active:type_name -> rollcall.goclient.FallbackReport
-	71, // 46: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	38, // 47: rollcall.goclient.ListWatchersResponse.watchers:type_name -> rollcall.goclient.Watcher
-	39, // 48: rollcall.goclient.ListWatchersResponse.recent_callers:type_name -> rollcall.goclient.RecentCaller
-	76, // 49: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
-	44, // 50: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
-	44, // 51: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
-	43, // 52: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
-	45, // 53: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
-	50, // 54: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
-	71, // 55: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	49, // 56: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
-	53, // 57: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
-	53, // 58: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
-	71, // 59: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	54, // 60: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
-	56, // 61: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
-	57, // 62: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
-	57, // 63: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
-	57, // 64: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
-	69, // 65: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	74, // 66: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
-	71, // 67: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	59, // 68: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
-	60, // 69: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
-	69, // 70: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	71, // 71: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	63, // 72: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
-	73, // 73: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
-	74, // 74: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
-	69, // 75: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	74, // 76: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
-	71, // 77: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	66, // 78: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
-	2,  // 79: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	5,  // 80: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	9,  // 81: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	18, // 82: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	20, // 83: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	27, // 84: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	29, // 85: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	32, // 86: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	34, // 87: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	37, // 88: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	41, // 89: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	46, // 90: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	48, // 91: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	52, // 92: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
-	58, // 93: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
-	62, // 94: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
-	65, // 95: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
-	4,  // 96: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	7,  // 97: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	13, // 98: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	19, // 99: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	21, // 100: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	28, // 101: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	31, // 102: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	33, // 103: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	36, // 104: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	40, // 105: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	42, // 106: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	47, // 107: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	51, // 108: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	55, // 109: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
-	61, // 110: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
-	64, // 111: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
-	67, // 112: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
-	96, // [96:113] is the sub-list for method output_type
-	79, // [79:96] is the sub-list for method input_type
-	79, // [79:79] is the sub-list for extension type_name
-	79, // [79:79] is the sub-list for extension extendee
-	0,  // [0:79] is the sub-list for field type_name
+	79,  // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
+	80,  // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
+	81,  // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	6,   // 3: rollcall.goclient.ResolveResponse.endpoints:type_name -> rollcall.goclient.ResolvedEndpoint
+	9,   // 4: rollcall.goclient.FollowRequest.open:type_name -> rollcall.goclient.FollowOpen
+	5,   // 5: rollcall.goclient.FollowOpen.query:type_name -> rollcall.goclient.ResolveRequest
+	81,  // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	11,  // 7: rollcall.goclient.FollowResponse.targets:type_name -> rollcall.goclient.Target
+	4,   // 8: rollcall.goclient.FollowResponse.fail_open:type_name -> rollcall.goclient.FailOpenMode
+	6,   // 9: rollcall.goclient.Target.endpoint:type_name -> rollcall.goclient.ResolvedEndpoint
+	78,  // 10: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
+	79,  // 11: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
+	82,  // 12: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
+	83,  // 13: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
+	13,  // 14: rollcall.goclient.InstanceReport.lease:type_name -> rollcall.goclient.LeaseReport
+	14,  // 15: rollcall.goclient.InstanceReport.checks:type_name -> rollcall.goclient.CheckReport
+	81,  // 16: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	15,  // 17: rollcall.goclient.ExplainResponse.instances:type_name -> rollcall.goclient.InstanceReport
+	84,  // 18: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
+	19,  // 19: rollcall.goclient.ExplainResponse.fallback:type_name -> rollcall.goclient.FallbackReport
+	17,  // 20: rollcall.goclient.ExplainResponse.expiry:type_name -> rollcall.goclient.ExpiryReport
+	18,  // 21: rollcall.goclient.ExpiryReport.instances:type_name -> rollcall.goclient.MissingInstance
+	0,   // 22: rollcall.goclient.MissingInstance.state:type_name -> rollcall.goclient.MissingState
+	20,  // 23: rollcall.goclient.FallbackReport.places:type_name -> rollcall.goclient.FallbackPlace
+	85,  // 24: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	81,  // 25: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	85,  // 26: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	81,  // 27: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	25,  // 28: rollcall.goclient.Route.shares:type_name -> rollcall.goclient.VersionShare
+	27,  // 29: rollcall.goclient.Route.guard:type_name -> rollcall.goclient.Guard
+	1,   // 30: rollcall.goclient.Guard.state:type_name -> rollcall.goclient.GuardState
+	25,  // 31: rollcall.goclient.Guard.former:type_name -> rollcall.goclient.VersionShare
+	81,  // 32: rollcall.goclient.GetRolloutResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	40,  // 33: rollcall.goclient.GetRolloutResponse.policy:type_name -> rollcall.goclient.TrafficPolicy
+	30,  // 34: rollcall.goclient.GetRolloutResponse.progress:type_name -> rollcall.goclient.RolloutProgress
+	2,   // 35: rollcall.goclient.RolloutProgress.verdict:type_name -> rollcall.goclient.RolloutVerdict
+	31,  // 36: rollcall.goclient.RolloutProgress.canary:type_name -> rollcall.goclient.ComparedCalls
+	31,  // 37: rollcall.goclient.RolloutProgress.others:type_name -> rollcall.goclient.ComparedCalls
+	3,   // 38: rollcall.goclient.Zones.mode:type_name -> rollcall.goclient.ZoneMode
+	4,   // 39: rollcall.goclient.FailOpen.mode:type_name -> rollcall.goclient.FailOpenMode
+	26,  // 40: rollcall.goclient.SetPolicyRequest.route:type_name -> rollcall.goclient.Route
+	34,  // 41: rollcall.goclient.SetPolicyRequest.tls:type_name -> rollcall.goclient.ServiceTls
+	35,  // 42: rollcall.goclient.SetPolicyRequest.fallback:type_name -> rollcall.goclient.Fallback
+	36,  // 43: rollcall.goclient.SetPolicyRequest.fail_open:type_name -> rollcall.goclient.FailOpen
+	32,  // 44: rollcall.goclient.SetPolicyRequest.warm_up:type_name -> rollcall.goclient.WarmUp
+	33,  // 45: rollcall.goclient.SetPolicyRequest.zones:type_name -> rollcall.goclient.Zones
+	81,  // 46: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	79,  // 47: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	26,  // 48: rollcall.goclient.TrafficPolicy.route:type_name -> rollcall.goclient.Route
+	34,  // 49: rollcall.goclient.TrafficPolicy.tls:type_name -> rollcall.goclient.ServiceTls
+	35,  // 50: rollcall.goclient.TrafficPolicy.fallback:type_name -> rollcall.goclient.Fallback
+	36,  // 51: rollcall.goclient.TrafficPolicy.fail_open:type_name -> rollcall.goclient.FailOpen
+	32,  // 52: rollcall.goclient.TrafficPolicy.warm_up:type_name -> rollcall.goclient.WarmUp
+	33,  // 53: rollcall.goclient.TrafficPolicy.zones:type_name -> rollcall.goclient.Zones
+	81,  // 54: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	40,  // 55: rollcall.goclient.ListPoliciesResponse.policies:type_name -> rollcall.goclient.TrafficPolicy
+	81,  // 56: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	81,  // 57: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	45,  // 58: rollcall.goclient.ListRemotesResponse.remotes:type_name -> rollcall.goclient.RemoteReport
+	19,  // 59: rollcall.goclient.ListRemotesResponse.active:type_name -> rollcall.goclient.FallbackReport
+	81,  // 60: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	48,  // 61: rollcall.goclient.ListWatchersResponse.watchers:type_name -> rollcall.goclient.Watcher
+	49,  // 62: rollcall.goclient.ListWatchersResponse.recent_callers:type_name -> rollcall.goclient.RecentCaller
+	86,  // 63: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
+	54,  // 64: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	54,  // 65: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	53,  // 66: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
+	55,  // 67: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
+	60,  // 68: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
+	81,  // 69: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	59,  // 70: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
+	63,  // 71: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
+	63,  // 72: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
+	81,  // 73: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	64,  // 74: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
+	66,  // 75: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
+	67,  // 76: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
+	67,  // 77: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
+	67,  // 78: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
+	79,  // 79: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	84,  // 80: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
+	81,  // 81: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	69,  // 82: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	70,  // 83: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	79,  // 84: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	81,  // 85: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	73,  // 86: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	83,  // 87: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	84,  // 88: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
+	79,  // 89: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	84,  // 90: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	81,  // 91: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	76,  // 92: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	5,   // 93: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	8,   // 94: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	12,  // 95: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	21,  // 96: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	23,  // 97: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	37,  // 98: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	39,  // 99: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	28,  // 100: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
+	42,  // 101: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	44,  // 102: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	47,  // 103: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	51,  // 104: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	56,  // 105: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	58,  // 106: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	62,  // 107: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	68,  // 108: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	72,  // 109: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	75,  // 110: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	7,   // 111: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	10,  // 112: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	16,  // 113: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	22,  // 114: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	24,  // 115: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	38,  // 116: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	41,  // 117: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	29,  // 118: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
+	43,  // 119: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	46,  // 120: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	50,  // 121: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	52,  // 122: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	57,  // 123: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	61,  // 124: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	65,  // 125: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	71,  // 126: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	74,  // 127: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	77,  // 128: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	111, // [111:129] is the sub-list for method output_type
+	93,  // [93:111] is the sub-list for method input_type
+	93,  // [93:93] is the sub-list for extension type_name
+	93,  // [93:93] is the sub-list for extension extendee
+	0,   // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }
@@ -5742,19 +6562,22 @@ func file_rollcall_goclient_traffic_proto_init() {
 		(*FollowRequest_Ack)(nil),
 		(*FollowRequest_Cancel)(nil),
 	}
-	file_rollcall_goclient_traffic_proto_msgTypes[25].OneofWrappers = []any{
+	file_rollcall_goclient_traffic_proto_msgTypes[21].OneofWrappers = []any{}
+	file_rollcall_goclient_traffic_proto_msgTypes[32].OneofWrappers = []any{
 		(*SetPolicyRequest_Route)(nil),
 		(*SetPolicyRequest_Tls)(nil),
 		(*SetPolicyRequest_Fallback)(nil),
 		(*SetPolicyRequest_FailOpen)(nil),
+		(*SetPolicyRequest_WarmUp)(nil),
+		(*SetPolicyRequest_Zones)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rollcall_goclient_traffic_proto_rawDesc), len(file_rollcall_goclient_traffic_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   67,
+			NumEnums:      5,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
