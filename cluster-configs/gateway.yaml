@@ -74,8 +74,9 @@ services:
   web:
     # The namespace of the service. Default: default
     namespace: default
-    # How the gateway chooses an instance for each call. Default: least-loaded
-    policy: least-loaded
+    # How the gateway chooses an instance for each call. `auto` is `least-loaded` that also passes over a slow instance.
+    # Default: auto
+    policy: auto
     # The zone whose instances get the calls first. Default: ""
     zone: ""
     # How long an instance may take to begin its response. Default: 30000

@@ -66,7 +66,7 @@ export const gatewaySchema = z.strictObject({
     z.string(),
     z.strictObject({
       namespace: z.string().default('default'),
-      policy: choice(policies.filter((each) => each !== 'consistent-hash')).default('least-loaded'),
+      policy: choice(['auto', ...policies.filter((each) => each !== 'consistent-hash')] as const).default('auto'),
       zone: z.string().default(''),
       timeoutMs: wholeNumber(1, 3_600_000, 'ms').default(30_000),
       callsPerSecond: rate(),

@@ -62,5 +62,6 @@ export class Selection {
 
 /** How the gateway chooses among the instances of a service. */
 export function resolverOptions({ namespace, policy, zone }: GatewayConfig['services'][string]): ResolverOptions {
-  return { namespace, policy, zone, prefer: ['http', 'https'] };
+  const choice: ResolverOptions = policy === 'auto' ? { defaultPolicy: 'least-loaded' } : { policy };
+  return { namespace, zone, prefer: ['http', 'https'], ...choice };
 }

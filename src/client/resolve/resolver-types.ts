@@ -27,6 +27,11 @@ export interface ResolverOptions
    * @internal
    */
   readonly isTemporary?: boolean | undefined;
+  /**
+   * Applies without a `policy`, and unlike one still passes over a slow instance.
+   * @internal
+   */
+  readonly defaultPolicy?: Policy | undefined;
   /** Default: `weighted-round-robin` that passes over a slow instance; see the client's `passOverSlow`. */
   readonly policy?: Policy | undefined;
   /**
@@ -72,6 +77,11 @@ export interface PickedEndpoint extends ResolvedEndpoint {
    * @internal
    */
   readonly responded?: () => void;
+  /**
+   * Ends the latency that shows a slow instance, if that is before `done`.
+   * @internal
+   */
+  readonly measured?: (isError: boolean) => void;
   /**
    * Counts a successful call as an error, because its response body broke.
    * @internal

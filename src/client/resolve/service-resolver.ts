@@ -65,7 +65,8 @@ export class ServiceResolver {
   constructor(service: string, options: ResolverOptions, parts: ResolverParts) {
     checkArguments.name('service', service);
     checkArguments.resolver('', options);
-    const { filter, limit, policy = 'weighted-round-robin', signal, slowStartMs = 10_000, zone = '' } = options;
+    const { filter, limit, signal, slowStartMs = 10_000, zone = '' } = options;
+    const policy = options.policy ?? options.defaultPolicy ?? 'weighted-round-robin';
     checkService('service', service);
     checkNamespace('namespace', options.namespace ?? '');
     if (filter !== undefined) checkFilter(filter);
@@ -120,7 +121,7 @@ export class ServiceResolver {
     }
     const { id } = picked;
     this.started(id);
-    const stop = this.#balancer.timed(id, startMs);
+    const measured = this.timed(id);
     let isOpen = true;
     let isError = false;
     let latencyMs: number | undefined;
@@ -134,7 +135,7 @@ export class ServiceResolver {
       isOpen = false;
       const endMs = clock.monotonicMs();
       this.#balancer.ended(id, endMs, outcome);
-      stop?.(endMs, Boolean(outcome.failed || outcome.erred || outcome.abandoned || outcome.throttled));
+      measured(Boolean(outcome.failed || outcome.erred || outcome.abandoned || outcome.throttled));
       isError ||= Boolean(outcome.failed || outcome.erred || (outcome.abandoned && this.#hangs(id, startMs, endMs)));
       latencyMs ??= endMs - startMs;
       this.#meter?.add(endMs - startMs, isError, picked.version, id, latencyMs);
@@ -144,7 +145,7 @@ export class ServiceResolver {
     };
     const cut =
       picked.cluster === undefined || this.#options.cluster ? undefined : this.#clusters.signalOf(picked.cluster);
-    const endpoint = { done, responded, bodyFailed, ...picked };
+    const endpoint = { done, measured, responded, bodyFailed, ...picked };
     return cut === undefined ? endpoint : { cut, ...endpoint };
   }
 
@@ -164,13 +165,16 @@ export class ServiceResolver {
   }
 
   /**
-   * Measures the latency of a call that begins now, until the returned function is called.
+   * Measures the latency of a call that begins now, until the first call of the returned function.
    * @internal
    */
   timed(id: string): (isError: boolean) => void {
     const { clock } = this.#parts;
-    const stop = this.#balancer.timed(id, clock.monotonicMs());
-    return (isError) => stop?.(clock.monotonicMs(), isError);
+    let stop = this.#balancer.timed(id, clock.monotonicMs());
+    return (isError) => {
+      stop?.(clock.monotonicMs(), isError);
+      stop = undefined;
+    };
   }
 
   /** @internal */

@@ -3,7 +3,7 @@ import { CallCost } from './call-cost.ts';
 import { type HashRing, hashRing, loadBound, nodesFor } from './hash-ring.ts';
 import { capacityFactors, capacityOf, type LoadReport } from './load-report.ts';
 import { Peers } from './peers.ts';
-import { evenRoll, localZoneShare, placeAt, type Share, type Shares, sharesOf } from './shares.ts';
+import { evenRoll, localZoneShare, placeAt, type Share, shareAt, type Shares, sharesOf } from './shares.ts';
 
 /** How to choose among the instances that can be called. */
 export type Policy = (typeof policies)[number];
@@ -128,6 +128,8 @@ export class Balancer<T extends Target> {
   #ring: HashRing<Server<T>> | undefined;
   /** By `sideOf`; empty without `passOverSlow`. */
   #peers: ReadonlyMap<number, Peers<Server<T>>> = new Map();
+  /** For `passesOver`; built on first use. */
+  #equalPeers: Peers<Server<T>> | undefined;
   #avoided: readonly T[] = [];
   #successes = 0;
   #turn = 0;
@@ -177,7 +179,8 @@ export class Balancer<T extends Target> {
     const { policy } = this.#options;
     const picked = policy === 'consistent-hash' ? this.#ofKey(key ?? `${this.#roll()}`, isLeft) : this.#draw();
     if (picked !== undefined && isLeft(picked)) {
-      const faster = key === undefined ? this.#insteadOf(picked, nowMs) : undefined;
+      const peers = key === undefined ? this.#peers.get(sideOf(picked.target, this.#options.zone)) : undefined;
+      const faster = peers?.insteadOf(picked, nowMs, this.#roll);
       return (faster !== undefined && isLeft(faster) ? faster : picked).target;
     }
     const others = this.#open.filter(isLeft);
@@ -192,11 +195,13 @@ export class Balancer<T extends Target> {
     return this.#avoided;
   }
 
-  /** For a caller that picks by itself: whether this call should go to another instance. */
+  /** For a caller that picks in turn by itself, without weights: whether this call should go to another instance. */
   passesOver(id: string, nowMs: number): boolean {
     if (nowMs >= this.#sharesUntilMs) this.#share(nowMs);
     const server = this.#servers.get(id);
-    return server !== undefined && this.#insteadOf(server, nowMs) !== undefined;
+    if (server === undefined || !this.#options.passOverSlow) return false;
+    this.#equalPeers ??= new Peers(new Map(this.#open.map((each) => [each, 1])));
+    return this.#equalPeers.insteadOf(server, nowMs, this.#roll) !== undefined;
   }
 
   /** Begins to measure the latency of a call. Undefined: nothing would use it. */
@@ -250,10 +255,6 @@ export class Balancer<T extends Target> {
     this.#sharesUntilMs = nowMs;
   }
 
-  #insteadOf(first: Server<T>, nowMs: number): Server<T> | undefined {
-    return this.#peers.get(sideOf(first.target, this.#options.zone))?.insteadOf(first, nowMs, this.#roll);
-  }
-
   #draw(): Server<T> | undefined {
     const { policy } = this.#options;
     const { areEqual, sums } = this.#shares;
@@ -265,14 +266,16 @@ export class Balancer<T extends Target> {
     return this.#open[placeAt(sums, evenRoll(this.#start, this.#turn))];
   }
 
-  /** Compares calls in flight, relative to each server's share. */
+  /**
+   * Compares calls in flight, relative to each server's share. The other counts with the new call, or an idle server with a
+   * small share would win against every busy one.
+   */
   #lessLoaded(one: number, other: number): Server<T> | undefined {
     const { sums } = this.#shares;
-    const load = (place: number): number => {
-      const share = (sums[place] ?? 0) - (sums[place - 1] ?? 0);
-      return (this.#open[place]?.calls ?? 0) / share;
-    };
-    return this.#open[load(other) < load(one) ? other : one];
+    const load = (place: number, added: number): number =>
+      ((this.#open[place]?.calls ?? 0) + added) / shareAt(sums, place);
+    // Equal shares differ by rounding.
+    return this.#open[load(other, 1) < load(one, 0) * (1 + 1e-6) ? other : one];
   }
 
   #ofKey(key: string, isLeft: (server: Server<T>) => boolean): Server<T> | undefined {
@@ -301,6 +304,7 @@ export class Balancer<T extends Target> {
       return { weight: own * Math.max(slowStartMin, grown), isNear: target.priority === priorities.called };
     });
     this.#open = open;
+    this.#equalPeers = undefined;
     if (this.#options.passOverSlow) this.#peers = peersOf(open, shares, zone);
     this.#avoided = this.#order.flatMap((each) => (!each.isOpen && each.avoidedUntilMs > nowMs ? [each.target] : []));
     // Avoided instances count as absent, so calls may spill over to the standby zones.

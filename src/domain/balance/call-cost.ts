@@ -15,6 +15,11 @@ export const costLimits = {
   waitingMax: 100,
 } as const;
 
+/** Whether a response counts as an error here, since it may be fast without any work done. */
+export function provesNoSpeed(status: number): boolean {
+  return status === 429 || status >= 500;
+}
+
 /** A call that awaits its response headers. */
 export interface WaitingCall {
   readonly number: number;
@@ -39,7 +44,7 @@ export class CallCost {
     return call;
   }
 
-  /** @param isError The call got no response, a server error or 429. These may be fast, and prove no speed. */
+  /** @param isError The call got no response, or one that proves no speed. */
   end(call: WaitingCall, nowMs: number, isError: boolean): void {
     if (call.number <= this.#newestResponded) return;
     const sampleMs = nowMs - call.startMs;

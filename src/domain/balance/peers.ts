@@ -1,5 +1,5 @@
 import type { CallCost } from './call-cost.ts';
-import { placeAt, sharesOf } from './shares.ts';
+import { placeAt, shareAt, sharesOf } from './shares.ts';
 
 /** Targets that may take each other's calls without changing the shares of routes and zones. */
 export class Peers<Server extends { readonly cost: CallCost }> {
@@ -19,15 +19,12 @@ export class Peers<Server extends { readonly cost: CallCost }> {
     const place = this.#places.get(first);
     const { length } = this.#servers;
     if (place === undefined || length < 2) return undefined;
-    const share = this.#shareAt(place);
+    const share = shareAt(this.#sums, place);
     // Leaves out the range of the first.
     const at = roll() * (1 - share);
     const other = placeAt(this.#sums, at < (this.#sums[place - 1] ?? 0) ? at : at + share);
     const second = this.#servers[other] as Server;
-    return first.cost.yieldsTo(second.cost, nowMs, share * length, this.#shareAt(other) * length) ? second : undefined;
-  }
-
-  #shareAt(place: number): number {
-    return (this.#sums[place] ?? 0) - (this.#sums[place - 1] ?? 0);
+    const secondShare = shareAt(this.#sums, other);
+    return first.cost.yieldsTo(second.cost, nowMs, share * length, secondShare * length) ? second : undefined;
   }
 }

@@ -58,6 +58,10 @@ export function placeAt(sums: Float64Array, roll: number): number {
   return low;
 }
 
+export function shareAt(sums: Float64Array, place: number): number {
+  return (sums[place] ?? 0) - (sums[place - 1] ?? 0);
+}
+
 const goldenRatio = 0.618033988749895;
 
 /**

@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from '
 import type { Dispatcher } from 'undici';
 import type { HttpCall } from './http-call.ts';
 import { isClientError, isIdempotent, isUnavailable } from '../../domain/balance/retries.ts';
+import { provesNoSpeed } from '../../domain/balance/call-cost.ts';
 import { callFailure } from '../../domain/call-failure.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
@@ -88,6 +89,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const { request, response } = call;
     const failed = isUnavailable(status);
     this.#status = status;
+    server.measured?.(provesNoSpeed(status));
     if (failed && this.#mayRepeat() && mayRetry(`${status}`)) {
       this.#end(true);
       resolve('again');

@@ -2,6 +2,7 @@ import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, req
 import { request as sendSecurely } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { CalledService } from './http-call.ts';
+import { provesNoSpeed } from '../../domain/balance/call-cost.ts';
 import { isClientError, isIdempotent } from '../../domain/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
@@ -108,6 +109,8 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
       socket.off('close', left);
       resolve(socket.destroyed ? 499 : { error, isLate, wasSent });
     });
+    upstream.once('upgrade', () => server.measured?.(false));
+    upstream.once('response', ({ statusCode = 502 }) => server.measured?.(provesNoSpeed(statusCode)));
     relayResponse(upstream, socket, resolve);
   });
 }

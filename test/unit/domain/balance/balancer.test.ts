@@ -101,6 +101,15 @@ describe('a new instance', () => {
     expect(shares(from, balancerBounds.avoidMsMin)).toEqual({ a: 48, b: 48, c: 5 });
   });
 
+  it('keeps returning slowly after a failure and a success, although the slow start is ended', () => {
+    const from = balancer({ slowStartMs: 10_000 });
+    from.update(named('a', 'b'), 0);
+    fail(from, 'b', 0);
+    from.ended('b', 1_000);
+    from.endSlowStart();
+    expect(shares(from, 1_000)).toEqual({ a: 91, b: 9 });
+  });
+
   it('skips slow start if the caller has just started too', () => {
     const from = balancer({ slowStartMs: 10_000 });
     from.update(named('a', 'b'), 0);

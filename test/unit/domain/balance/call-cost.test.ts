@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
-import { CallCost, type WaitingCall } from '../../../../src/domain/balance/call-cost.ts';
+import { CallCost, provesNoSpeed, type WaitingCall } from '../../../../src/domain/balance/call-cost.ts';
 
 type Step = { at: number } & (
   | { op: 'begin'; target: string; call: string }
@@ -21,7 +21,7 @@ it.each(vectors)('$name', ({ steps }) => {
     if (step.op === 'begin') calls.set(step.call, [of(step.target), of(step.target).begin(step.at)]);
     else if (step.op === 'end') {
       const [cost, call] = must(calls.get(step.call), step.call);
-      cost.end(call, step.at, step.status === 0 || step.status === 429 || step.status >= 500);
+      cost.end(call, step.at, step.status === 0 || provesNoSpeed(step.status));
     } else if (step.op === 'cost') expect(of(step.target).at(step.at, step.share)).toBeCloseTo(step.cost, 3);
     else {
       for (let i = 0; i < step.times; i++) {

@@ -104,6 +104,17 @@ describe('a million calls', () => {
     expect(mostUnderWay('random')).toBeGreaterThan(20);
   });
 
+  it('give an idle instance with a small share no more than that share with least-loaded', () => {
+    const usual = { weight: 100, zone: '', priority: 0 };
+    const from = balancer('least-loaded', [
+      { id: 'warm', share: 9, ...usual },
+      { id: 'cold', share: 1, ...usual },
+    ]);
+    from.started('warm');
+    const cold = Array.from({ length: 10_000 }, () => from.pick(0)).filter((picked) => picked?.id === 'cold');
+    expect(cold.length / 10_000).toBeCloseTo(0.1, 1);
+  });
+
   it('stay on one instance per key with consistent-hash; a removal moves only its own keys', () => {
     const all = targets();
     const keyOf = (i: number): string => `customer-${i % 100_000}`;
