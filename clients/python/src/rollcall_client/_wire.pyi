@@ -518,7 +518,8 @@ class InstanceView(_message.Message):
     condition: InstanceCondition
     route: RouteMark
     elsewhere: Elsewhere
-    def __init__(self, spec: _Optional[_Union[InstanceSpec, _Mapping]] = ..., meta: _Optional[_Union[InstanceMeta, _Mapping]] = ..., condition: _Optional[_Union[InstanceCondition, _Mapping]] = ..., route: _Optional[_Union[RouteMark, _Mapping]] = ..., elsewhere: _Optional[_Union[Elsewhere, _Mapping]] = ...) -> None: ...
+    warm_up: WarmUpMark
+    def __init__(self, spec: _Optional[_Union[InstanceSpec, _Mapping]] = ..., meta: _Optional[_Union[InstanceMeta, _Mapping]] = ..., condition: _Optional[_Union[InstanceCondition, _Mapping]] = ..., route: _Optional[_Union[RouteMark, _Mapping]] = ..., elsewhere: _Optional[_Union[Elsewhere, _Mapping]] = ..., warm_up: _Optional[_Union[WarmUpMark, _Mapping]] = ...) -> None: ...
 
 class WatchCreate(_message.Message):
     watch_id: int
@@ -697,6 +698,11 @@ class Elsewhere(_message.Message):
     at_least: int
     rank: int
     def __init__(self, cluster: _Optional[str] = ..., stale: _Optional[bool] = ..., gateway: _Optional[str] = ..., at_least: _Optional[int] = ..., rank: _Optional[int] = ...) -> None: ...
+
+class WarmUpMark(_message.Message):
+    percent: int
+    start_ms: int
+    def __init__(self, percent: _Optional[int] = ..., start_ms: _Optional[int] = ...) -> None: ...
 
 class ResolveRequest(_message.Message):
     namespace: str
