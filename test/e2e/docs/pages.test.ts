@@ -14,6 +14,8 @@ const pages = [
   'docs/guides/gateway.md',
   'docs/guides/settings.md',
   'docs/guides/routes.md',
+  'docs/guides/rollouts.md',
+  'docs/guides/balancing.md',
   'docs/guides/fail-open.md',
   'docs/guides/health-checks.md',
   'docs/guides/why-did-my-call-fail.md',

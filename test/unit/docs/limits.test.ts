@@ -189,7 +189,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['services with instances', count(growthLimits.servicesMax)],
   ['request ids remembered', count(stateMachineLimits.requestIdsMax)],
   ['drains', count(apiLimits.drainsMax)],
-  ['routes, TLS policies, fallbacks and remotes', count(apiLimits.policiesMax)],
+  ['policies of all kinds, and remotes', count(apiLimits.policiesMax)],
   ['settings', count(apiLimits.configKeysMax)],
   ['values that a `Txn` replaces or deletes', bytes(movedBytesMax)],
   ['versions of a key', count(stateMachineLimits.keyVersionsMax)],
