@@ -59,6 +59,7 @@ export function problemMonitor(options: MemberProblemsOptions): ProblemMonitor {
   return new ProblemMonitor({
     ...options,
     ownFacts,
+    guards: services.traffic.guards,
     uses: services.access.rules.uses,
     calls: () => services.traffic.recentCalls.ofAllServices(),
   });

@@ -384,8 +384,18 @@ const calls = {
 const unfinished = {
   'route-unserved': warning(
     30,
-    'A route gives calls to a version without a callable instance.',
+    'A route gives calls to a version without a callable instance, other than that of a rollout.',
     'start that version, or change the route: `rollcall route SERVICE`',
+  ),
+  'rollout-rolled-back': warning(
+    0,
+    `A guard has rolled a version back within ${formatAge(t.rolledBackMs)}, or that version still has instances.`,
+    'stop the instances of that version, and repair it; see `rollcall rollout SERVICE`',
+  ),
+  'rollout-stuck': warning(
+    10,
+    `A step of a rollout has taken ${formatAge(t.rolloutMs)} more than its time, or its version rejects far more calls than the others. Critical if a guard cannot roll back, because no other version is callable.`,
+    'see `rollcall rollout SERVICE`; continue it with `rollcall rollout SERVICE VERSION`, start the former version, or set the route by hand',
   ),
   'route-overdue': warning(
     0,

@@ -28,6 +28,9 @@ export const thresholds = {
   lostServiceMs: 24 * hourMs,
   drainMs: 24 * hourMs,
   releaseMs: hourMs,
+  /** A step of a rollout may take this much longer than its time, which includes the deployment. */
+  rolloutMs: 30 * minuteMs,
+  rolledBackMs: minuteMs,
   tokenNoticeMs: 14 * 24 * hourMs,
   errors: 5,
   errorPercent: 2,

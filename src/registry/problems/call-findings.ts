@@ -1,5 +1,5 @@
 // Attributes the errors and latency of a service to instances, then to versions, and the rest to the whole service.
-import { isCallable, metaOf, specOf, weightIn } from '../../core/state-machine/codecs/view-codec.ts';
+import { isCallable, metaOf, specOf, warmUpMarkOf, weightIn } from '../../core/state-machine/codecs/view-codec.ts';
 import { type CallTally, mergeTallies, noTally, percentileUs, timedCalls } from '../../domain/latency.ts';
 import type { ProblemKind } from '../../domain/problems/kinds.ts';
 import { thresholds as t } from '../../domain/problems/thresholds.ts';
@@ -250,7 +250,12 @@ function isLocal(id: string): boolean {
 
 function isSettled({ nowMs, viewOf }: CalledService, id: string): boolean {
   const view = viewOf(id);
-  return view !== undefined && nowMs - metaOf(view).createTimeMs >= t.settledMs;
+  return view !== undefined && isWarm(view, nowMs);
+}
+
+/** A new instance may be slow, and get few calls. */
+export function isWarm(view: Uint8Array, nowMs: number): boolean {
+  return nowMs - metaOf(view).createTimeMs >= t.settledMs && warmUpMarkOf(view) === undefined;
 }
 
 function isNew(service: CalledService, id: string): boolean {

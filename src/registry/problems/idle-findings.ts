@@ -1,17 +1,10 @@
 // A call that hangs is never reported, and callers avoid an instance that fails. Both leave it without figures.
 import { WireReader } from '../../base/encoding/wire-reader.ts';
-import {
-  isCallable,
-  metaOf,
-  routeMarkOf,
-  socketsOf,
-  specOf,
-  weightIn,
-} from '../../core/state-machine/codecs/view-codec.ts';
+import { isCallable, routeMarkOf, socketsOf, specOf, weightIn } from '../../core/state-machine/codecs/view-codec.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { RouteMark } from '../../domain/routing/route-parts.ts';
-import type { CalledService } from './call-findings.ts';
+import { type CalledService, isWarm } from './call-findings.ts';
 import { type Finding, finding, groupBy, medianOf, namesOf } from './finding.ts';
 import { type Place, placeOf, visit } from './placement.ts';
 
@@ -46,7 +39,7 @@ export function* idleFindings(state: () => Registry, service: CalledService): Ge
     const [place, spec] = [placeOf(view), specOf(view)];
     if (!isCallable(view) || inexact.has(place.version)) return;
     const successes = successesOf.get(place.instance) ?? 0;
-    if (successes === 0 && nowMs - metaOf(view).createTimeMs < thresholds.settledMs) return;
+    if (successes === 0 && !isWarm(view, nowMs)) return;
     const socket = JSON.stringify(socketsOf(spec).slice(0, 1));
     const tags = JSON.stringify(tagsOf(spec));
     all.push({ place, successes, socket, tags, weight: weightIn(spec) ?? 100, route: routeMarkOf(view) });

@@ -21,6 +21,7 @@ import { InstanceEvents } from './instance-events.ts';
 import { MemberComparison, type Survey, vitalsOf } from './member-comparison.ts';
 import { factsMessages, listMessage } from './messages.ts';
 import { recordFindings, ReleaseScan } from './record-findings.ts';
+import { rolloutFindings, type RolloutSource } from './rollout-findings.ts';
 import { type Scanned, ServiceScan } from './service-scan.ts';
 import { mostImportant, Tracker } from './tracker.ts';
 
@@ -38,6 +39,7 @@ export interface MonitorOptions {
   readonly uses: CredentialUses;
   readonly ownFacts: () => OwnFacts;
   readonly calls: () => Promise<ClusterCalls | undefined>;
+  readonly guards: RolloutSource;
   /** Reports an internal error. */
   readonly onError: (error: unknown) => void;
 }
@@ -210,7 +212,7 @@ export class ProblemMonitor {
 
   /** Undefined: this member's state may be outdated. */
   async #scanState(calls: ClusterCalls | undefined): Promise<Scanned | undefined> {
-    const { clock, replica, stateBytesMax, uses } = this.#options;
+    const { clock, guards, replica, stateBytesMax, uses } = this.#options;
     const { fenced, leader } = replica.status();
     if (this.#scan === undefined || fenced || leader === '' || replica.ageMs() > thresholds.staleMs) return undefined;
     const [startMs, nowMs] = [clock.monotonicMs(), clock.wallMs()];
@@ -224,6 +226,7 @@ export class ProblemMonitor {
     );
     const others = [
       ...recordFindings(replica.state, stateBytesMax, nowMs),
+      ...rolloutFindings(replica.state, guards, nowMs),
       ...credentialFindings(replica.state, uses.all, nowMs),
     ];
     const endMs = clock.monotonicMs();

@@ -54,10 +54,12 @@ const restart = { overlapMs: 30_000, sameStartMs: 10_000 } as const;
 
 export function* inspectService(service: InspectedService): Generator<void, Inspection> {
   const { departedStartsMs, losses, nowMs, state, target } = service;
-  const shares = policyOf(state().table(policyTableName), 'route', namesOf(target))?.policy.shares ?? [];
+  const { guard, shares = [] } = policyOf(state().table(policyTableName), 'route', namesOf(target))?.policy ?? {};
   const unserved = new Map(
     shares.filter(({ percent }) => percent > 0).map(({ percent, version }) => [version, percent]),
   );
+  // A rollout begins before the deployment.
+  if (guard?.state === 'watching' && guard.steps.length > 0) unserved.delete(guard.version);
   const tally = emptyTally();
   const found: Finding[] = [];
   // An instance that is gone too may have replaced an earlier one, as the next run of a job does.

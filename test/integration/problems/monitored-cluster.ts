@@ -106,6 +106,7 @@ export async function monitoredCluster(options: ConsulClusterOptions = {}) {
           );
         const counted = report.digests.map((each) => ({ ...each, clientErrors: rejectedBy(each.version) }));
         servicesOf(cluster.follower).callers.window.add(counted, 'caller');
+        servicesOf(cluster.follower).callers.onReport?.(counted, 'token:shop');
         await cluster.run(5_000);
       }
     },

@@ -2,7 +2,6 @@ import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseSetRemote } from '../../../src/registry/api/traffic/parse-policies.ts';
-import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
 import { changePolicy } from '../../../src/registry/api/traffic/policies.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -44,7 +43,7 @@ it('reports a corrupt CA that is already stored', async () => {
   const policy = { kind: 'remote', servers, ca: withMonth13(1), gateway: '' } as const;
   await cluster.outcome(
     changePolicy(
-      { replica, access: permissiveAccess(), clock: cluster.clock, view: new ServiceView({ replica }) },
+      { replica, access: permissiveAccess(), clock: cluster.clock, guards: { hasInstances: () => false } },
       { ...parse(valid), policy },
       { actor: 'anonymous', origin: '' },
     ),

@@ -148,6 +148,23 @@ export const serviceFaults: Readonly<Record<string, Fault>> = {
       return () => stage.run('route web --remove', 'drain web --id web-2 --undo', 'config abort web/timeout');
     },
   },
+  rollouts: {
+    causes: {
+      'rollout-rolled-back': /v2 of web was rolled back: .* calls failed \(100%\)/,
+      'rollout-stuck': /v2 of cart has been at 5% .* no callable instance/,
+    },
+    plant: async (stage) => {
+      await stage.register('web-1 web-2 web-3 cart-1');
+      await stage.register('web-4', { version: 'v2' });
+      await stage.run('rollout cart v2 --start-only', 'route web v2=20 --guard');
+      await stage.skipMinutes(35);
+      report(stage, 'web', () => ({ 'web-1': {}, 'web-2': {}, 'web-3': {}, 'web-4': { version: 'v2', errors: 20 } }));
+      return async () => {
+        await stage.run('deregister web --id web-4', 'route cart --remove');
+        await stage.skipMinutes(2);
+      };
+    },
+  },
   'DNS, xDS and Consul': {
     causes: {
       'instance-omitted': /named-1 of default\/named/,

@@ -17,6 +17,7 @@ import { type Guard, guardLimits, stepRoute } from '../../../domain/routing/guar
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RolloutProgress } from '../../../gen/responses.ts';
 import { serviceTarget } from '../allowed-commands.ts';
+import type { ServiceSet } from '../traffic/service-sets.ts';
 import type { ServiceView } from '../traffic/service-view.ts';
 import { Comparison, noCalls, noSide } from './comparison.ts';
 import { addCalls, addReporters, type GuardedCalls, type ServiceCalls } from './guarded-calls.ts';
@@ -105,6 +106,10 @@ export class Guards {
     };
   }
 
+  hasInstances(name: ServiceName, version: string): boolean {
+    return this.#setOf(name).registered.some((each) => each.version === version);
+  }
+
   leaderTask(context: LeaderTaskContext): LeaderTask {
     let [lastTick, isBusy] = [0, false];
     return {
@@ -146,9 +151,12 @@ export class Guards {
     return all;
   }
 
-  #capacity({ namespace, service }: ServiceName, { version }: Guard): Capacity {
-    const { set } = this.#options.view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
-    return capacityOf(set, version);
+  #capacity(name: ServiceName, { version }: Guard): Capacity {
+    return capacityOf(this.#setOf(name), version);
+  }
+
+  #setOf({ namespace, service }: ServiceName): ServiceSet['set'] {
+    return this.#options.view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll }).set;
   }
 
   async #round({ propose }: LeaderTaskContext): Promise<void> {

@@ -1,7 +1,6 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { matchAll } from '../../../core/filter/compile-filter.ts';
 import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import type { Feature } from '../../../domain/feature-levels.ts';
 import { fitsShare } from '../../../domain/limits/reserve.ts';
@@ -27,7 +26,7 @@ import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts'
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { withGuard } from '../rollout/start-guard.ts';
-import type { ServiceView } from './service-view.ts';
+import type { Guards } from '../rollout/guards.ts';
 import { tableChange } from '../table-change.ts';
 import type { ListPoliciesRequest, SetPolicyRequest } from './traffic-types.ts';
 import type { Caller } from '../types.ts';
@@ -35,7 +34,7 @@ import type { Caller } from '../types.ts';
 interface PolicyParts {
   readonly access: Access;
   readonly replica: Replica;
-  readonly view: Pick<ServiceView, 'read'>;
+  readonly guards: Pick<Guards, 'hasInstances'>;
   readonly clock: Clock;
 }
 
@@ -89,12 +88,9 @@ async function changeRouteIf(
   route: RoutePolicy,
   caller: Caller,
 ): Promise<PolicyChange> {
-  const { access, clock, replica, view } = parts;
+  const { access, clock, guards, replica } = parts;
   const { guard, ifRevision, namespace, service } = request;
-  const hasInstances = (version: string): boolean =>
-    view
-      .read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll })
-      .set.registered.some((each) => each.version === version);
+  const hasInstances = (version: string): boolean => guards.hasInstances(request, version);
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     await replica.readBarrier();
     // The errors below reveal the present route.

@@ -221,7 +221,11 @@ export class TrafficApi {
   setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse> {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
-      const { endedGuard, existed, revision } = await changePolicy(this.#options, request, caller);
+      const { endedGuard, existed, revision } = await changePolicy(
+        { guards: this.guards, ...this.#options },
+        request,
+        caller,
+      );
       return { header: writeHeader(replica, revision), existed, endedGuard };
     });
   }
