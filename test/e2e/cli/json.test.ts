@@ -205,6 +205,33 @@ describe('JSON output', () => {
     await printed('rollcall.discover.v1', 'discover', 'call');
   });
 
+  it('matches the schema for policy and rollout', async () => {
+    const endpoint = ['--endpoint', 'main=http://10.0.0.7:80', '--persistent'];
+    await cli('register', 'rolled', '--id', 'old', '--version', 'v1', ...endpoint);
+    await printed('rollcall.policy-set.v1', 'policy', 'rolled', '--warm-up', '1h');
+    await printed('rollcall.policy-set.v1', 'policy', 'rolled', '--zones', 'balanced');
+    expect(await printed('rollcall.policies.v1', 'policy', 'rolled')).toMatchObject({
+      policies: [{ warmUpMs: 3_600_000 }, { zones: 'balanced' }],
+    });
+    const rollout = (...args: readonly string[]) => printed('rollcall.rollout.v1', 'rollout', 'rolled', ...args);
+    expect(await rollout()).toMatchObject({ outcome: null, policy: null, progress: null });
+    expect(await rollout('v2', '--start-only')).toMatchObject({
+      outcome: 'started',
+      policy: { route: { shares: [{ version: 'v2', percent: 5 }] }, guard: { state: 'watching' } },
+    });
+    await cli('register', 'rolled', '--id', 'new', '--version', 'v2', ...endpoint);
+    expect(await printed('rollcall.discover.v1', 'discover', 'rolled')).toMatchObject({
+      instances: [{ id: 'new', warmUpPercent: 10 }, { id: 'old' }],
+    });
+    expect(await rollout()).toMatchObject({ outcome: null, progress: { verdict: 'undecided' } });
+    const { exitCode, stdout } = await cli('rollout', 'rolled', 'v3');
+    expect(exitCode).toBe(exitCodes.conflict);
+    expect(documents(stdout, 'rollcall.rollout.v1')).toMatchObject([{ outcome: 'blocked' }]);
+    await printed('rollcall.policies.v1', 'policy');
+    await printed('rollcall.policy-set.v1', 'route', 'rolled', 'v2=0');
+    await printed('rollcall.policies.v1', 'policy', 'rolled', '--history');
+  });
+
   it('matches the schema for membership commands', async () => {
     const double = await ClusterDouble.start();
     try {

@@ -149,7 +149,7 @@ describe('each method', () => {
   const open = new Set(['WhoAmI']);
   const reads = `WhoAmI RevokeLease KeepAlive RenewLease GetLease Discover ListServices ListNamespaces ListChanges Watch
     Resolve Follow Explain ListPolicies ListRemotes ListWatchers ReportCalls GetMap GetCallStats ListHosts
-    SearchInstances ListDrains Status ListMembers ListProblems`.split(/\s+/);
+    SearchInstances ListDrains Status ListMembers ListProblems GetRollout`.split(/\s+/);
   /** The methods that each caller may call. Not derived from the entries, so that a wrong permission fails here. */
   const allowed: Readonly<Record<string, ReadonlySet<string>>> = {
     nobody: open,
