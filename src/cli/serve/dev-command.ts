@@ -46,7 +46,7 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
         'which is removed at the end; --data keeps it.',
     )
     .addOption(
-      new Option('--demo', 'also run a small shop with real calls, a bad canary and a dead host').conflicts('data'),
+      new Option('--demo', 'also run a small shop with real calls, a bad canary, a dead host and versions to roll out').conflicts('data'),
     )
     .option('--data <dir>', 'keep the data in this directory')
     .option(
@@ -136,7 +136,7 @@ function printReady(
   ];
   const demoHints = [
     'A demo shop is running, with a bad canary and a dead host. Open the web UI, or try in another terminal:',
-    ...['hosts', 'route payments', 'map', 'drain --host node-4'].map(
+    ...['hosts', 'route payments', 'map', 'drain --host node-4', 'rollout reviews 1.1.0'].map(
       (words) => `  ${io.programName} ${words}${server}`,
     ),
   ];

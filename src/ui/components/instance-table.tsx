@@ -84,6 +84,7 @@ export function InstanceTable({ children, figures = [], instances, problems, sco
             ) : (
               <Badge tone={instanceStates[state].tone}>{instanceStates[state].label}</Badge>
             )}
+            {isCallable && json.warmUp && <small>warms up, at {json.warmUp.percent}% of its share</small>}
             {isLocal && !isCallable && <small>{reasonsOf(json, Date.now()).join('; ')}</small>}
           </span>
         );

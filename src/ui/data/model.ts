@@ -108,6 +108,7 @@ export interface InstanceJson {
   };
   readonly elsewhere?: { readonly stale?: boolean };
   readonly route?: { readonly percent?: number; readonly named?: boolean };
+  readonly warmUp?: { readonly percent?: number };
 }
 
 export interface Instance extends Names {

@@ -9,6 +9,7 @@ import { type ServiceHealth, serviceHealth } from './health.ts';
 import { type Live, useCall, usePoll, useServices } from './hooks.ts';
 import type { ChangeJson, DrainJson, Names, ServiceCount } from './model.ts';
 import { useReport } from './report.ts';
+import { type GuardJson, guardOf } from './rollout.ts';
 
 /** The window of the figures in lists. */
 export const presentMs = 60_000;
@@ -59,7 +60,7 @@ export function useDrains(): readonly ServiceDrain[] {
 }
 
 interface PolicyJson extends Names {
-  readonly route?: { readonly shares: Route['shares']; readonly reviewAfterMs: string } | null;
+  readonly route?: { readonly shares: Route['shares']; readonly reviewAfterMs: string; readonly guard?: GuardJson | null } | null;
   readonly failOpen?: { readonly mode: string } | null;
   readonly identity: string;
   readonly reason: string;
@@ -75,7 +76,9 @@ export function usePolicies(names?: Names): { readonly routes: readonly RoutePol
   const { policies = [] } = useCall<{ policies: PolicyJson[] }>('traffic/list-policies', request).value ?? {};
   const routes = policies.flatMap(({ identity, namespace, reason, revision, route, service, timeMs }) => {
     const policy = { namespace, service, identity, reason, timeMs: Number(timeMs), revision: Number(revision) };
-    return route ? [{ route: { shares: route.shares, reviewAfterMs: Number(route.reviewAfterMs) }, ...policy }] : [];
+    if (!route) return [];
+    const { guard, reviewAfterMs, shares } = route;
+    return { route: { shares, reviewAfterMs: Number(reviewAfterMs) }, ...(guard && { guard: guardOf(guard) }), ...policy };
   });
   const modes = policies.map(({ failOpen, service }) => ({
     service,

@@ -5,11 +5,13 @@ import { must } from '../../../src/base/assert.ts';
 import { freePortRange } from '../../kit/processes/free-ports.ts';
 import { launcher } from '../../kit/processes/process-cluster.ts';
 import { readText, root } from '../../kit/project/project.ts';
-import { blocksOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';
+import { blocksOf, type Step, stepsOf } from '../../kit/support/docs/page-blocks.ts';
 import { comparable, patternOf } from '../../kit/support/docs/reader.ts';
 import { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 
 const waiting = { timeout: 60_000, interval: 100 };
+/** A rollout takes its time. */
+const ending = { ...waiting, timeout: 150_000 };
 /** A reader types more slowly than changes spread, so the test may repeat these commands. */
 const readOnly = /^(?:curl|calls|rollcall (?:resolve|map))/;
 
@@ -29,7 +31,7 @@ function openShell(server: string) {
     async type(command: string): Promise<void> {
       output = '';
       shell.stdin.write(`${command}\nprintf '[exit %d]' $?\n`);
-      await vi.waitFor(() => expect(output, `output of ${command}`).toContain('[exit'), waiting);
+      await vi.waitFor(() => expect(output, `output of ${command}`).toContain('[exit'), ending);
       expect(output, `output of ${command}`).toContain('[exit 0]');
     },
   };
@@ -42,13 +44,23 @@ it('the tutorial works as written, and no call fails', async () => {
     .replace(/\b808(\d)\b/g, (_, offset) => `${first + Number(offset)}`);
   const [install, dev, ...steps] = blocksOf(page).flatMap(({ text }) => stepsOf(text));
   expect([install?.command, dev?.command]).toEqual(['npm ci && npm link', 'rollcall dev']);
-  const member = new TerminalCommand(`exec '${launcher}' dev --port ${first + 5}`, root, process.env);
-  onTestFinished(() => member.end());
-  await vi.waitFor(() => expect(comparable(member.output)).toMatch(patternOf(dev?.output ?? [])), waiting);
+  let member: TerminalCommand | undefined;
+  onTestFinished(() => member?.end());
+  const inFirstTerminal = async ({ command, output = [] }: Step) => {
+    await member?.end();
+    const line = command.replace('rollcall', `exec '${launcher}'`);
+    const started = (member = new TerminalCommand(`${line} --port ${first + 5}`, root, process.env));
+    await vi.waitFor(() => expect(comparable(started.output)).toMatch(patternOf(output)), waiting);
+  };
+  await inFirstTerminal(must(dev, 'the first member'));
 
   const shell = openShell(`127.0.0.1:${first + 5}`);
   const responses: string[] = [];
   for (const { command, output = [] } of steps) {
+    if (command.startsWith('rollcall dev')) {
+      await inFirstTerminal({ command, output });
+      continue;
+    }
     const isRepeatable = readOnly.test(command);
     if (!isRepeatable) await shell.type(command);
     await vi.waitFor(

@@ -171,6 +171,21 @@ describe('the page', () => {
     await page.getByText('Routed by').waitFor({ state: 'detached' });
   });
 
+  it('shows the step and verdict of a rollout, and rolls it back to the former route', async () => {
+    await register('stepped', 'a', { version: 'v1' });
+    await post('traffic/set-policy', { service: 'stepped', route: { shares: [{ version: 'v1', percent: 100 }] } });
+    const route = { shares: [{ version: '<b>v2', percent: 5 }], guard: { version: '<b>v2', steps: [5, 50, 100] } };
+    await post('traffic/set-policy', { service: 'stepped', route });
+    await open('service/default/stepped');
+    await expectText('step 1 of 3: <b>v2 gets 5%');
+    await expectText('the version has no callable instance');
+    await act(page, 'Roll back <b>v2…');
+    await expectText('This ends the guard and any rollout of <b>v2.');
+    await expectText("rollcall route stepped '<b>v2=0' v1=100");
+    await act(page, 'Set the route');
+    await page.getByRole('region', { name: 'Rollout' }).waitFor({ state: 'detached' });
+  });
+
   it("shows a setting's diff and rolls it back", async () => {
     await setKey('web/nginx.conf', 'gzip on;\nlisten 80;\n');
     await page.getByRole('link', { name: 'Settings' }).click();

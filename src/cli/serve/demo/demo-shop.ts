@@ -22,7 +22,10 @@ interface Deployment {
 /** Its instances respond to nothing. */
 const deadNode = 4;
 
-const canary = { service: 'payments', version: '2.8.0', percent: 20 } as const;
+const canary = { service: 'payments', version: '2.8.0', percent: 20, reason: 'new card processor' } as const;
+
+/** Its two newer versions get no calls until the user rolls one out. */
+const released = { service: 'reviews', version: '1.0.0', percent: 100, reason: 'until the next rollout' } as const;
 
 const deployments: readonly Deployment[] = [
   { service: 'storefront', version: '5.1.0', nodes: [1, 2, 3], latencyMs: 20 },
@@ -35,11 +38,14 @@ const deployments: readonly Deployment[] = [
   { service: 'orders', version: '1.12.0', nodes: [1, 3], latencyMs: 18 },
   { service: 'stock', version: '2.0.5', nodes: [2, 3, 4], latencyMs: 4 },
   { service: 'mail', version: '1.3.0', nodes: [1, 3], latencyMs: 90 },
+  { service: released.service, version: released.version, nodes: [1, 2, 3], latencyMs: 12 },
+  { service: released.service, version: '1.1.0', nodes: [2, 3], latencyMs: 12, failsEvery: 2 },
+  { service: released.service, version: '1.1.1', nodes: [1, 2], latencyMs: 12 },
 ];
 
 /** Calls per second, by caller and service. */
 const traffic: Readonly<Record<string, Readonly<Record<string, number>>>> = {
-  storefront: { catalog: 5, search: 2, cart: 3, checkout: 2 },
+  storefront: { catalog: 5, search: 2, cart: 3, checkout: 2, reviews: 40 },
   search: { catalog: 1 },
   catalog: { stock: 2 },
   checkout: { payments: 12, orders: 2, cart: 1 },
@@ -59,8 +65,8 @@ export class DemoShop {
   /** @param server The client address of the member. */
   async start(server: string): Promise<void> {
     const operator = this.#connect(server, 'operator');
-    const { service, ...share } = canary;
-    await operator.setPolicy(service, { route: { shares: [share] }, reason: 'new card processor' });
+    for (const { reason, service, ...share } of [canary, released])
+      await operator.setPolicy(service, { route: { shares: [share] }, reason });
     for (const [key, value] of Object.entries(settings)) await operator.config.put(key, value);
     for (const deployment of deployments) {
       await Promise.all(deployment.nodes.map((node) => this.#deploy(operator, deployment, node)));
@@ -93,7 +99,7 @@ export class DemoShop {
     await once(server.listen(0, address), 'listening');
     const instance = {
       service,
-      id: `${service}-${node}`,
+      id: service === released.service ? `${service}-${version}-${node}` : `${service}-${node}`,
       version,
       zone: node % 2 === 1 ? 'eu-1a' : 'eu-1b',
       endpoints: [{ name: 'main', protocol: 'http', address, port: (server.address() as AddressInfo).port }],

@@ -17,6 +17,7 @@ import { useReport } from '../../data/report.ts';
 import { FallbackNote } from '../clusters.tsx';
 import { serviceColumns } from '../services.tsx';
 import { Totals } from './totals.tsx';
+import { GuardBadge } from '../service/rollout.tsx';
 
 /** What is wrong, grouped by cause, and what operators have changed. */
 export function Overview({ fallbacks }: { readonly fallbacks: readonly FallbackReport[] }) {
@@ -106,6 +107,7 @@ function Routes() {
                     {percent}% to {version}
                   </Badge>
                 ))}
+                {policy.guard && <GuardBadge state={policy.guard.state} />}
                 {isOverdue(policy, nowMs) && <Badge tone="fair">Overdue</Badge>}
               </span>
               <small>{changedByText(policy, nowMs)}</small>

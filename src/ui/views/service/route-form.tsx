@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { FailOpen } from '../../../domain/routing/callable-set.ts';
+import { stepRoute } from '../../../domain/routing/guarded-route.ts';
 import type { Route } from '../../../client/traffic/policy-types.ts';
 import { shareText, shareWords, type VersionCalls, versionCalls } from '../../../format/route-text.ts';
 import { ChangeForm, useFixed } from '../../components/action.tsx';
@@ -88,6 +89,9 @@ export function RouteForm({ proposal, ...routing }: Routing & { readonly proposa
         />
       </div>
       {!proposal && <UpcomingVersion added={added} onChange={setAdded} />}
+      {policy?.guard?.state === 'watching' && (
+        <p class="note fair">This ends the guard and any rollout of {policy.guard.version}.</p>
+      )}
       {!isValid && (
         <p class="note bad" role="alert">
           The percentages must add up to between 0 and 100.
@@ -158,6 +162,8 @@ export function surpriseOf({ percent, share, version }: VersionCalls): string | 
 
 /** The route without calls to a version. Other versions at 0 stay there, unless only they can take the calls. */
 export function rolledBack(version: string, routing: Routing): Shares {
+  const { guard } = routing.policy ?? {};
+  if (guard?.state === 'watching' && guard.version === version) return stepRoute(guard.former, version, 0);
   const stopped = { version, percent: 0 };
   const others = routing.policy?.route.shares.filter((each) => each.version !== version) ?? [];
   const isStopped = previewOf([stopped, ...others], routing)[0]?.share === 0;

@@ -11,6 +11,7 @@ import { type Figures, figuresOf, type StatsJson } from '../../data/calls.ts';
 import type { Live } from '../../data/hooks.ts';
 import { percentText } from '../../data/text.ts';
 import { colourOf } from './chart.tsx';
+import { Rollout } from './rollout.tsx';
 import { previewOf, rolledBack, RouteForm, type Routing, surpriseOf } from './route-form.tsx';
 import { VersionCharts } from './version-charts.tsx';
 
@@ -50,6 +51,7 @@ export function Versions({ mayOperate, recent, stats, ...routing }: VersionsProp
     <>
       <GapsNote {...stats} />
       <Card title="Traffic by version" actions={<WindowChoice />}>
+        {policy?.guard && <Rollout policy={policy} guard={policy.guard} />}
         <Table
           label="Versions"
           rows={rows}
