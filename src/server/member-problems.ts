@@ -1,11 +1,12 @@
 import type { Clock } from '../base/clock.ts';
 import { counted } from '../base/text/quantities.ts';
+import { matchAll } from '../core/filter/compile-filter.ts';
 import type { Replica } from '../core/replica/types.ts';
 import { thresholds } from '../domain/problems/thresholds.ts';
 import { checkLimitations } from '../frontends/consul/consul-health.ts';
 import { existingIndexIn } from '../frontends/consul/registrations/registered.ts';
 import type { OmittedInstances } from '../frontends/dns/hosts/omitted-instances.ts';
-import { type Finding, finding, shortName } from '../registry/problems/finding.ts';
+import { type Finding, finding, namesOf, shortName } from '../registry/problems/finding.ts';
 import { Incidents } from '../registry/problems/incidents.ts';
 import { type OwnFacts, ProblemMonitor } from '../registry/problems/monitor.ts';
 import { callerFindings, peerFindings, remoteFindings, statusFindings } from '../registry/problems/own-findings.ts';
@@ -50,7 +51,7 @@ export function problemMonitor(options: MemberProblemsOptions): ProblemMonitor {
       ...facts,
       findings: [
         ...statusFindings(status, tls?.validity(), nowMs),
-        ...facts.findings,
+        ...facts.findings.filter((each) => !isOver(each, services)),
         ...rejections(),
         ...whileServing,
       ],
@@ -63,6 +64,12 @@ export function problemMonitor(options: MemberProblemsOptions): ProblemMonitor {
     uses: services.access.rules.uses,
     calls: () => services.traffic.recentCalls.ofAllServices(),
   });
+}
+
+/** Failed lookups count for a minute, but those without a tag end with the outage. */
+function isOver({ kind, name, target }: Finding, { view }: MemberServices): boolean {
+  if (kind !== 'lookups-fail' || name !== target) return false;
+  return view.read({ endpoint: '', protocol: '', matcher: matchAll, ...namesOf(target) }).callable > 0;
 }
 
 function rejectionsOf({ clock, services }: MemberProblemsOptions): () => Iterable<Finding> {

@@ -339,7 +339,7 @@ const calls = {
   ),
   'instances-slow': warning(
     20,
-    `An instance takes ${slower}, than its peers, in at least ${t.timedCalls} calls of a minute.`,
+    `An instance takes ${slower}, than its peers, in at least ${t.timedCalls} calls of a minute, or in all of at least ${t.passedOverCalls}.`,
     drain,
   ),
   'instances-busy': warning(
@@ -349,7 +349,7 @@ const calls = {
   ),
   'instances-idle': warning(
     30,
-    `An instance completes no call in a minute, while those with its version, zone, weight and tags complete ${t.peerCalls} or more each, evenly. A notice if that affects half of them. Or its whole version completes none, although its route or weight gives it ${t.dueCalls} or more from callers without a filter.`,
+    `An instance completes no call in a minute, while those with its version, zone, weight and tags complete ${t.peerCalls} or more each, evenly. A notice if that affects half of them, or callers have a filter or a limit. Or its whole version completes none, although its route or weight gives it ${t.dueCalls} or more from callers without a filter.`,
     'check whether it hangs or accepts no connection, and restart or drain it; if callers leave it out on purpose, give it a tag of its own',
   ),
   'instances-still-called': warning(

@@ -40,6 +40,8 @@ export const thresholds = {
   /** Standard errors of that difference. */
   rejectedSigmas: 4,
   timedCalls: 10,
+  /** Enough if all of them are slow. */
+  passedOverCalls: 3,
   /** An instance or version stands out if it is this many times worse than its peers. */
   outlierFactor: 3,
   /** Smaller differences are usual between zones. */

@@ -197,6 +197,16 @@ function slowAmong<Each extends CallTally>(all: readonly Each[], peers: string):
       slow.set(each, `the ${name} is ${durationText(us)}, and at most ${durationText(highUs)} ${peers}`);
     }
   }
+  // Callers pass over a slow instance, so it may have too few calls for a percentile.
+  const tailUs = lowerQuartileOf(all.flatMap((each) => (reliableUs(each, 50) && percentileUs(each.latency, 99)) ?? []));
+  for (const each of tailUs === undefined ? [] : all) {
+    const [count, quickestUs = 0] = [timedCalls(each.latency), percentileUs(each.latency, 0)];
+    if (slow.has(each) || count < t.passedOverCalls || !isSlower(quickestUs, tailUs ?? 0)) continue;
+    slow.set(
+      each,
+      `all ${count} calls took ${durationText(quickestUs)} or more, and at most ${durationText(tailUs ?? 0)} ${peers}`,
+    );
+  }
   return slow;
 }
 

@@ -66,7 +66,14 @@ function grouped(findings: readonly Finding[]): Problem[] {
   const down = new Set(
     findings.filter(({ kind }) => kind === 'service-down' || kind === 'mass-expiry').map(({ target }) => target),
   );
-  const unexplained = findings.filter(({ kind, target }) => kind !== 'lookups-fail' || !down.has(target));
+  const rolledBack = new Set(
+    findings.flatMap(({ kind, target, version }) => (kind === 'rollout-rolled-back' ? `${target} ${version}` : [])),
+  );
+  const unexplained = findings.filter(({ kind, target, version }) =>
+    kind === 'lookups-fail'
+      ? !down.has(target)
+      : !(kind.startsWith('calls-') && rolledBack.has(`${target} ${version}`)),
+  );
   return [...groupBy(unexplained, ({ kind }) => kind)].flatMap(([kind, own]) => {
     if (own[0].instance === '') {
       // Several members may report the same.

@@ -5,7 +5,7 @@ import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { RouteMark } from '../../domain/routing/route-parts.ts';
 import { type CalledService, isWarm } from './call-findings.ts';
-import { type Finding, finding, groupBy, medianOf, namesOf } from './finding.ts';
+import { type Finding, finding, groupBy, medianOf, namesOf, problemLimits } from './finding.ts';
 import { type Place, placeOf, visit } from './placement.ts';
 
 const tagsField = 7;
@@ -34,6 +34,7 @@ export function* idleFindings(state: () => Registry, service: CalledService): Ge
       sumOf(instances.map((each) => each.calls)) < calls ? version : [],
     ),
   );
+  if (inexact.size === tally.versions.length) return [];
   const all: Candidate[] = [];
   yield* visit(state, target, (view) => {
     const [place, spec] = [placeOf(view), specOf(view)];
@@ -47,18 +48,23 @@ export function* idleFindings(state: () => Registry, service: CalledService): Ge
   // Callers get only one of the instances with the same address.
   const calledSockets = new Set(all.flatMap(({ socket, successes }) => (successes > 0 ? socket : [])));
   const distinct = all.filter(({ socket, successes }) => successes > 0 || !calledSockets.has(socket));
-  return [...amongEquals(service, distinct), ...ofUncalledVersions(service, distinct)];
+  if (distinct.every(({ successes }) => successes > 0)) return [];
+  const found = [...amongEquals(service, distinct), ...ofUncalledVersions(service, distinct)];
+  return found.slice(0, problemLimits.findingsMax);
 }
 
-/** Needs no knowledge of the callers: they have no usual reason to tell such instances apart. */
-function amongEquals({ isFailing, target }: CalledService, all: readonly Candidate[]): Finding[] {
+/** Only a filter or a subset is a reason for callers to tell such instances apart. */
+function amongEquals({ isFailing, tally, target }: CalledService, all: readonly Candidate[]): Finding[] {
+  const unfilteredPart =
+    sumOf(tally.versions.map(({ unfilteredCalls }) => unfilteredCalls)) / (tally.calls - tally.errors);
   const groups = groupBy(all, ({ place, tags, weight }) => JSON.stringify([place.version, place.zone, weight, tags]));
   return [...groups.values()].flatMap((equal) => {
     const idle = equal.filter(({ successes }) => successes === 0);
     const counts = equal.flatMap(({ successes }) => successes || []).sort((a, b) => a - b);
     const [fewest = 0, most = 0] = [counts[0], counts.at(-1)];
     if (idle.length > counts.length || fewest < thresholds.peerCalls || most > 2 * fewest) return [];
-    const severity = idle.length < counts.length ? 'warning' : 'notice';
+    const severity =
+      idle.length < counts.length && fewest * unfilteredPart >= thresholds.peerCalls ? 'warning' : 'notice';
     const evidence = `no call has succeeded in the last minute, and at least ${fewest} at each peer`;
     return idle.map(({ place }) =>
       isFailing(place.instance)

@@ -85,7 +85,7 @@ export class ProblemMonitor {
     accessRevision: 0,
   };
   /** By the monotonic clock. */
-  readonly #atMs = { updated: 0, received: -Infinity, due: 0, usesDue: 0, callsSettled: 0, started: 0 };
+  readonly #atMs = { updated: 0, received: -Infinity, due: 0, usesDue: 0, callsSettled: 0, started: 0, changed: 0 };
   /** A new leader or feature level starts a round at once. */
   #situation = '';
   #respondents = '';
@@ -166,6 +166,7 @@ export class ProblemMonitor {
     const situation = `${leader} ${featureLevel}`;
     const nowMs = clock.monotonicMs();
     if (nowMs < this.#atMs.due && situation === this.#situation) return;
+    if (situation !== this.#situation) this.#atMs.changed = nowMs;
     this.#situation = situation;
     this.#atMs.due = nowMs + problemLimits.everyMs - tickMs / 2;
     this.#scan?.events.prune(clock.wallMs());
@@ -290,6 +291,8 @@ export class ProblemMonitor {
       );
     const { namespace, service } = namesOf(target);
     if (scanned === undefined || scanned.truncated.has(namespace)) return false;
+    // A new leader's guards begin without evidence.
+    if (kind === 'rollout-stuck') return isWholeCluster && clock.monotonicMs() - this.#atMs.changed >= overdueMs;
     if (restsOnCalls(open)) return calls !== undefined && clock.monotonicMs() >= this.#atMs.callsSettled;
     const hasMissed =
       sinceMs < (this.#scan?.events.completeSinceMs ?? 0) && clock.wallMs() - sinceMs < thresholds.recentMs;

@@ -55,7 +55,7 @@ export class MeshTelemetry implements XdsObserver {
       'lookups-fail',
       title,
       `${address} keeps looking it up${tag && ` with the tag ${tag}`}`,
-      target,
+      tag === '' ? target : `${target} ${tag}`,
       target,
     );
   };

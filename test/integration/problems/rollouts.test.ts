@@ -12,12 +12,12 @@ async function rollingOut() {
 }
 
 it('lists a rollback until the version has no instance', async () => {
-  const { call, list, ofRollout, pass, register, skipHours } = await rollingOut();
+  const { call, list, ofRollout, open, pass, register, skipHours } = await rollingOut();
   await register('web-4', { version: 'v2' });
   await pass(40, { ...usual, 'web-4': { version: 'v2', errors: 20 } });
+  expect(open()).toEqual(['rollout-rolled-back: version v2 of web was rolled back']);
   skipHours(1);
   await pass(10);
-  expect(ofRollout()).toEqual(['rollout-rolled-back: version v2 of web was rolled back']);
   expect(list().problems.find(({ kind }) => kind === 'rollout-rolled-back')?.evidence).toContain('by token:shop');
   await call('Deregister', { key: { service: 'web', id: 'web-4' } });
   await pass(10);
@@ -33,11 +33,15 @@ it('lists a rollout that waits for its deployment only when that takes long', as
   expect(open()).toEqual(['rollout-stuck: the rollout of version v2 of web has been at 5% for 61m']);
 });
 
-it('lists a rollout that has stopped for client errors', async () => {
-  const { ofRollout, pass, register } = await rollingOut();
+it('lists a rollout that has stopped for client errors, also through a change of leader', async () => {
+  const { call, cluster, ofRollout, pass, register } = await rollingOut();
   await register('web-4', { version: 'v2' });
   await pass(50, { ...usual, 'web-4': { version: 'v2', rejected: 20 } });
-  expect(ofRollout()).toEqual(['rollout-stuck: the rollout of version v2 of web has stopped']);
+  await call('TransferLeadership', { toMemberId: cluster.follower });
+  for (let i = 0; i < 16; i++) {
+    expect(ofRollout()).toEqual(['rollout-stuck: the rollout of version v2 of web has stopped']);
+    await pass(5, { ...usual, 'web-4': { version: 'v2', rejected: 20 } });
+  }
 });
 
 it('calls no instance slow, idle or busy for a warm-up', async () => {

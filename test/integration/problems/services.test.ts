@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
+import { finding } from '../../../src/registry/problems/finding.ts';
 import { MemoryAgent } from '../../kit/doubles/memory-agent.ts';
 import { monitoredCluster } from './monitored-cluster.ts';
 
@@ -246,6 +247,7 @@ it.each([
   { name: 'its weight, in another zone', fields: far },
   { name: 'a weight of 0', fields: { weight: 0 } },
   { name: 'callers with a filter', percent: 10, query: { filter: { versionRange: '1.x' } } },
+  { name: 'callers of one protocol', percent: 10, query: { protocol: 'http' } },
   { name: 'callers with a subset', query: { limit: 3 } },
 ])('judges a sole canary without calls by $name', async ({ fields, isListed, percent, query }) => {
   const { call, follow, open, pass, register, skipHours } = await monitoredCluster();
@@ -412,4 +414,34 @@ it('a reader of one namespace learns nothing about another', async () => {
   expect(open(team)).toEqual(['instances-down: instance web-2 of web is down']);
   expect(list(team)).toMatchObject({ lostHosts: [], trend: [], services: [{ service: 'web' }] });
   expect(() => list({ ...team, target: 'other/hidden' })).toThrow('no right');
+});
+
+it('lists an instance outside the subset of its callers only as a notice', async () => {
+  const { follow, list, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3 web-4');
+  skipHours(1);
+  follow({ limit: 3 });
+  await pass(45, usual);
+  expect(list().problems.filter(({ kind }) => kind === 'instances-idle')).toMatchObject([{ severity: 'notice' }]);
+});
+
+it('lists a slow instance that callers pass over', async () => {
+  const { open, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3 web-4');
+  skipHours(1);
+  for (let i = 0; i < 6; i++) await pass(5, usual).then(() => pass(5, { ...usual, 'web-4': { calls: 1, ms: 500 } }));
+  expect(open()).toEqual(['instances-slow: instance web-4 of web is slow']);
+});
+
+it('ends failed lookups without a tag as soon as the service has an instance', async () => {
+  const { cluster, facts, list, pass, register } = await monitoredCluster();
+  const failed = (name: string) => finding('lookups-fail', { name, target: 'default/web', title: name });
+  facts.set(cluster.follower, { findings: [failed('default/web'), failed('default/web primary')] });
+  await pass(100);
+  await register('web-1');
+  await pass(10);
+  expect(list().problems.map(({ endedMs, title }) => [title, endedMs > 0])).toEqual([
+    ['default/web primary', false],
+    ['default/web', true],
+  ]);
 });

@@ -13,7 +13,6 @@ import { writeRecentStats } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { CallWindow, callWindowLimits } from '../../../src/registry/api/traffic/call-window.ts';
-import type { Follower } from '../../../src/registry/api/traffic/map-types.ts';
 import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
 import { RecentCalls, recentCallsMessages, recentStatsLimits } from '../../../src/registry/api/traffic/recent-calls.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
@@ -59,13 +58,13 @@ function twoMembers(featureLevel = 10) {
         return response;
       },
     };
-    const followers: Follower[] = [];
+    const filtered: string[] = [];
     const uncached = () =>
-      new RecentCalls(replica as unknown as Replica, window, { followers: () => followers }, clock);
+      new RecentCalls(replica as unknown as Replica, window, { filteredTargets: () => filtered }, clock);
     const report = (sent: Report, user = 'shop'): void => window.add(parsed(sent).digests, user);
     return {
       report,
-      followers,
+      filtered,
       call: (calls: readonly Call[], user?: string) => report(detailedDigests([metered('pay', calls)]), user),
       /** Versions, instances and outliers. */
       used: () => Array.from(quotas.all.values(), ({ used }) => used),
@@ -124,9 +123,7 @@ it('counts the calls of older libraries, but not for percentiles, and says what 
 
 it('adds up client errors, and the successes at members whose callers have no filter', async () => {
   const { a, all, b } = twoMembers();
-  const follower = { identity: '', origin: '', target: 'default/pay' };
-  a.followers.push(follower);
-  b.followers.push(follower, { ...follower, isFiltered: true });
+  b.filtered.push('default/pay');
   for (const { report } of [a, a, b]) report({ digests: [{ service: 'pay', calls: 9, errors: 2, clientErrors: 3 }] });
   expect((await all()).services.get('default/pay')?.versions).toMatchObject([{ clientErrors: 9, unfilteredCalls: 14 }]);
 });

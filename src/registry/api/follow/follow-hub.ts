@@ -73,6 +73,11 @@ export class FollowHub implements WatcherSource {
     return [...this.#streams].flatMap((stream) => stream.followers());
   }
 
+  /** The services of which a caller follows only some instances. */
+  filteredTargets(): string[] {
+    return [...this.#streams].flatMap((stream) => stream.filteredTargets());
+  }
+
   /** By service: one caller that has owed an acknowledgement for so long. */
   overdue(ms: number): ReadonlyMap<string, Caller> {
     const beforeMs = this.#clock.monotonicMs() - ms;

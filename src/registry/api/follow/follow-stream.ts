@@ -163,8 +163,15 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
       origin,
       target: serviceTarget(request),
       claim: request.callerService,
-      isFiltered: request.matcher.key !== '' || request.countMax < Infinity,
     }));
+  }
+
+  /** The services of which it follows only some instances. */
+  filteredTargets(): string[] {
+    return this.#local().flatMap(({ request }) => {
+      const { countMax, endpoint, matcher, protocol } = request;
+      return matcher.key + endpoint + protocol !== '' || countMax < Infinity ? serviceTarget(request) : [];
+    });
   }
 
   /** The open follows of services in this cluster. */

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { type CallTally, latencyBuckets, latencyOf, noLatency, percentileUs } from '../../../domain/latency.ts';
+import { type CallTally, latencyBuckets, noLatency, percentileUs } from '../../../domain/latency.ts';
 import type { Holding, Quotas, SharedQuota } from '../../../domain/limits/shared-quota.ts';
 import type { CallDigest, InstanceTally, VersionTallies } from './map-types.ts';
 import { prominence } from './prominent-calls.ts';
@@ -82,9 +82,9 @@ export class CallWindow {
 
   /**
    * @param name `namespace/service`; '': all.
-   * @param unfiltered The services whose callers choose among all instances.
+   * @param filtered The services of which a caller chooses among only some instances.
    */
-  read(name: string, withInstances: boolean, unfiltered: ReadonlySet<string>): VersionTallies {
+  read(name: string, withInstances: boolean, filtered: ReadonlySet<string>): VersionTallies {
     this.#advance();
     const found = [...this.#versions.values()].filter(({ target }) => name === '' || target === name);
     const isRecent = (step: number): boolean => this.#step - step < steps;
@@ -93,7 +93,7 @@ export class CallWindow {
         target: series.target,
         version: series.version,
         clientErrors: sumAt(series, clientErrorsAt),
-        unfilteredCalls: unfiltered.has(series.target) ? sumAt(series, callsAt) - sumAt(series, errorsAt) : 0,
+        unfilteredCalls: filtered.has(series.target) ? 0 : sumAt(series, callsAt) - sumAt(series, errorsAt),
         instances: withInstances ? Array.from(series.instances, ([id, own]) => ({ id, ...tallyOf(own) })) : [],
         ...tallyOf(series),
       })),
@@ -170,13 +170,15 @@ type Acquire = (quota: SharedQuota, onEvicted: () => void) => Holding | undefine
 function record({ ring }: Series, step: number, { calls, errors, latency }: CallTally, clientErrors: number = 0): void {
   const start = (step % steps) * width;
   if ((ring[start + callsAt] ?? 0) + calls >= 2 ** 32) return;
-  const add = (at: number, count: number): void => {
-    ring[start + at] = (ring[start + at] ?? 0) + count;
-  };
-  add(callsAt, calls);
-  add(errorsAt, errors);
-  add(clientErrorsAt, clientErrors);
-  latency.counts.forEach((count, i) => add(latency.first + i, count));
+  add(ring, start + callsAt, calls);
+  add(ring, start + errorsAt, errors);
+  add(ring, start + clientErrorsAt, clientErrors);
+  const { counts, first } = latency;
+  for (let i = 0; i < counts.length; i++) add(ring, start + first + i, counts[i] ?? 0);
+}
+
+function add(ring: Uint32Array, at: number, count: number): void {
+  ring[at] = (ring[at] ?? 0) + count;
 }
 
 function clear({ ring }: Series, from: number, to: number): void {
@@ -189,8 +191,17 @@ function sumAt({ ring }: Series, at: number): number {
   return sum;
 }
 
+/** Hot path: runs for every instance in a scan, and most buckets are empty. */
 function tallyOf(series: Series): CallTally {
-  const latency = latencyOf((bucket) => sumAt(series, bucket));
+  const { ring } = series;
+  let [first, end] = [latencyBuckets, 0];
+  for (let start = 0; start < ring.length; start += width) {
+    for (let bucket = 0; bucket < first; bucket++) if (ring[start + bucket] !== 0) first = bucket;
+    for (let bucket = latencyBuckets; bucket > end; bucket--) if (ring[start + bucket - 1] !== 0) end = bucket;
+  }
+  const counts: number[] = [];
+  for (let bucket = first; bucket < end; bucket++) counts.push(sumAt(series, bucket));
+  const latency = end === 0 ? noLatency : { first, counts };
   return { calls: sumAt(series, callsAt), errors: sumAt(series, errorsAt), latency };
 }
 

@@ -69,8 +69,6 @@ export interface Follower {
   readonly target: string;
   /** The service that the client says it is. */
   readonly claim?: string | undefined;
-  /** It gets only some instances on purpose. Only `Follow` says so. */
-  readonly isFiltered?: boolean;
 }
 
 /** A connection that keeps a lease or session alive. */

@@ -15,7 +15,7 @@ import * as wire from '../../../gen/peer-queries.ts';
 import type { RecentFigures, RecentStats } from '../../../gen/responses.ts';
 import type { FollowHub } from '../follow/follow-hub.ts';
 import { type CallWindow, callWindowLimits } from './call-window.ts';
-import type { Follower, InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
+import type { InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
 import { fitting } from './prominent-calls.ts';
 import { type PeerQuery, requestAll } from './request-all.ts';
 
@@ -62,15 +62,20 @@ export class RecentCalls {
   readonly #clock: Clock;
   #cached: { readonly calls: ClusterCalls; readonly untilMs: number } | undefined;
 
-  constructor(replica: Replica, window: Pick<CallWindow, 'read'>, follows: Pick<FollowHub, 'followers'>, clock: Clock) {
+  constructor(
+    replica: Replica,
+    window: Pick<CallWindow, 'read'>,
+    follows: Pick<FollowHub, 'filteredTargets'>,
+    clock: Clock,
+  ) {
     this.#clock = clock;
     this.#replica = replica;
     replica.onQuery('recent-calls', async (_from, bytes) => {
       const query = recentCallsMessages.query.decode(bytes);
       const withInstances = query.instancesMax > 0;
       // Only the list of problems needs them, and a member may have many follows.
-      const unfiltered = unfilteredTargets(withInstances && query.name === '' ? follows.followers() : []);
-      return recentCallsMessages.response.encode(fitting(window.read(query.name, withInstances, unfiltered), query));
+      const filtered = new Set(withInstances && query.name === '' ? follows.filteredTargets() : []);
+      return recentCallsMessages.response.encode(fitting(window.read(query.name, withInstances, filtered), query));
     });
   }
 
@@ -127,13 +132,6 @@ export class RecentCalls {
       ...fitting({ versions, truncated: responses.some(({ response }) => response?.truncated) }, query),
     };
   }
-}
-
-/** The services that have followers, none of which has a filter. */
-function unfilteredTargets(followers: readonly Follower[]): Set<string> {
-  const targets = new Set(followers.map(({ target }) => target));
-  for (const { isFiltered, target } of followers) if (isFiltered) targets.delete(target);
-  return targets;
 }
 
 function merged(rows: readonly wire.PeerVersionCalls[]): VersionTally[] {
