@@ -25,12 +25,15 @@ const serving = Buffer.of(0, 0, 0, 0, 2, 0x08, 0x01);
 /** Serves HTTP/1.1 and gRPC on one port, and reports each call that arrives. */
 export class Backend {
   calls: Behavior = 200;
+  /** The percentage of the calls that get the behavior of `calls`, evenly spaced. The others succeed. */
+  percent = 100;
   checks: Behavior = 200;
   latency: Latency | undefined;
   readonly name: string;
   readonly address: string;
   readonly port: number;
   readonly #report: (headers: IncomingHttpHeaders, arrival: Arrival) => void;
+  #duePercent = 0;
   readonly #sockets = new Set<Socket>();
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   readonly #http2 = createHttp2Server().on('stream', (stream, headers) => this.#serveGrpc(stream, headers));
@@ -76,8 +79,10 @@ export class Backend {
   }
 
   #arrive(headers: IncomingHttpHeaders): Behavior {
-    this.#report(headers, { backend: this.name, isServed: this.calls === 200 });
-    return this.calls;
+    this.#duePercent = (this.#duePercent % 100) + this.percent;
+    const behavior = this.#duePercent >= 100 ? this.calls : 200;
+    this.#report(headers, { backend: this.name, isServed: behavior === 200 });
+    return behavior;
   }
 
   #delay(respond: () => void): void {
