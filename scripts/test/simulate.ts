@@ -259,10 +259,10 @@ function writeReport(path: string, first: number, seeds: number, profile: string
   writeFileSync(path, `${JSON.stringify(report, undefined, 1)}\n`);
 }
 
-/** With `all`, each seed gets one of the general profiles, except the slow soak profile. */
+/** With `all`, each seed gets one of the general profiles, except the two long ones. */
 function profileOf({ profile }: Options, seed: number): ProfileName {
   if (profile !== 'all') return profile;
-  const short = generalProfileNames.filter((name) => name !== 'soak');
+  const short = generalProfileNames.filter((name) => name !== 'soak' && name !== 'rollouts');
   return short[seed % short.length] ?? 'mixed';
 }
 
@@ -292,7 +292,7 @@ function readOptions(): Options {
     .option('--minutes <minutes>', 'run seeds for so long', positive)
     .option('--first-seed <number>', 'the first of many seeds (default: by the clock)', whole(0, seedMax))
     .addOption(
-      new Option('--profile <name>', 'what a run is like; all: each in turn, without soak and the focused ones')
+      new Option('--profile <name>', 'what a run is like; all: each in turn, without the long and focused ones')
         .choices([...profileNames, 'all'])
         .default('mixed'),
     )

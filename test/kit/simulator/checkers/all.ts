@@ -27,6 +27,8 @@ import { WrongDirectories } from './wrong-directories.ts';
 import { Values } from './values.ts';
 import { HealthChecks } from './health-checks.ts';
 import { defaultResetLimits, type ResetLimits, Watches } from './watches.ts';
+import { GuardChecker } from './guards.ts';
+import { WarmUpChecker } from './warm-ups.ts';
 import { MissingChecker } from './missing.ts';
 
 const noPauses: Pauses = { tickMs: 1, of: () => ({ ms: 0, count: 0 }) };
@@ -71,6 +73,8 @@ export function allCheckers(view: RunView, options: CheckerOptions = {}): Observ
     new Watches(view, ledger, horizon, options.resetBounds ?? defaultResetLimits),
     missing,
     new DrainChecker(view, ledger, horizon, missing),
+    new GuardChecker(view, ledger),
+    new WarmUpChecker(view, ledger),
     new SettingCalls(view, ledger, horizon, limits),
     new Locks(view, ledger),
     new SettingWatches(view, options.versionsAtEnd ?? (() => new Map()), limits),

@@ -1,7 +1,15 @@
 import { must, unreachable } from '../../../../src/base/assert.ts';
 import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { KeyText, SettingsChange } from '../types.ts';
-import { type LoggedLock, type LoggedMissing, readLock, readMissing, readSettings } from './table-commands.ts';
+import {
+  type LoggedLock,
+  type LoggedMissing,
+  type LoggedPolicy,
+  readLock,
+  readMissing,
+  readPolicy,
+  readSettings,
+} from './table-commands.ts';
 
 /** In the order of their numbers in the log. */
 const kinds = [
@@ -69,7 +77,7 @@ export interface LoggedCommand {
   readonly settings?: SettingsChange;
   readonly lock?: LoggedLock;
   readonly missing?: LoggedMissing;
-  readonly setsPolicy?: boolean;
+  readonly policy?: LoggedPolicy;
 }
 
 /**
@@ -168,9 +176,9 @@ function readOperation(reader: WireReader): LoggedOperation {
 function readChange(
   table: string,
   reader: WireReader,
-): Pick<LoggedCommand, 'drain' | 'settings' | 'lock' | 'missing' | 'setsPolicy'> {
+): Pick<LoggedCommand, 'drain' | 'settings' | 'lock' | 'missing' | 'policy'> {
   if (table === 'missing') return { missing: readMissing(reader) };
-  if (table === 'policies') return { setsPolicy: true };
+  if (table === 'policies') return { policy: readPolicy(reader) };
   if (table === 'drains') return { drain: readDrain(reader) };
   // The commands of Consul's API begin with an empty namespace.
   if (table === 'config') return reader.sizedString() === '' ? {} : { settings: readSettings(reader) };

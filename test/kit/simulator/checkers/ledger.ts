@@ -2,6 +2,7 @@ import { must } from '../../../../src/base/assert.ts';
 import type { ChangeEvent, CommandResult, RemovalCause } from '../../../../src/core/state-machine/types.ts';
 import type { KeyText, Scope, SimEvent } from '../types.ts';
 import { type LoggedCommand, type LoggedDrain, readCommands } from './commands.ts';
+import type { LoggedPolicy } from './table-commands.ts';
 import { hasTag, type LedgerInstance, readView, shown } from './views.ts';
 
 export type Applied = Extract<SimEvent, { kind: 'applied' }>;
@@ -37,6 +38,9 @@ export interface DrainChange extends LoggedDrain {
   readonly revision: number;
   readonly atMs: number;
 }
+
+/** A change of a policy that took effect. */
+export type PolicyChange = LoggedPolicy & { readonly revision: number; readonly atMs: number };
 
 /** A command that changes settings or a lock, with its result. */
 export interface TableCommand {
@@ -94,6 +98,7 @@ export class Ledger {
   readonly entries: LedgerEntry[] = [];
   readonly changes: Change[] = [];
   readonly drains: DrainChange[] = [];
+  readonly policies: PolicyChange[] = [];
   readonly tableCommands: TableCommand[] = [];
   readonly leases = new Map<number, LedgerLease>();
   /** In the order of their ends. */
@@ -107,7 +112,7 @@ export class Ledger {
   /** The results of commands with a request id. */
   readonly #responses = new Map<string, string>();
   #order = 0;
-  #hasPolicy = false;
+  #failsOpen = false;
 
   get index(): number {
     return this.entries.length;
@@ -201,11 +206,12 @@ export class Ledger {
       const isKept = command.settings !== undefined || command.lock !== undefined;
       if (isKept && !this.#isRepeat(command, result))
         this.tableCommands.push({ command, result, term, order: this.#order });
-      this.#hasPolicy ||= command.setsPolicy === true;
-      const mayDropMissing = this.#hasPolicy && result.kind === 'deregistered' && !result.existed;
+      this.#failsOpen ||= command.policy?.kind === 'fail-open';
+      const mayDropMissing = this.#failsOpen && result.kind === 'deregistered' && !result.existed;
       if ((result.kind === 'table-changed' || mayDropMissing) && result.revision > this.revision) {
         this.#changesTo.push(this.changes.length);
         if (command.drain !== undefined) this.drains.push({ ...command.drain, revision: result.revision, atMs });
+        if (command.policy !== undefined) this.policies.push({ ...command.policy, revision: result.revision, atMs });
       }
       if (!isOpened) return;
       for (let event = events[next]; event?.revision === result.revision; event = events[++next]) {

@@ -10,7 +10,8 @@ interface Missing {
 
 /**
  * Models the table of missing instances, and compares it with each member's after each entry. In these runs, no two
- * instances share a port, registered ones fail only by timeout, and the only policy is `full` for all services.
+ * instances share a port, registered ones fail only by timeout, and the only fail-open policy is
+ * `full` for all services.
  */
 export class MissingChecker implements Observer {
   readonly name = 'missing';
@@ -60,7 +61,7 @@ export class MissingChecker implements Observer {
     for (const [i, command] of readCommands(data).entries()) {
       const isRetry = this.#requestIds.has(command.requestId);
       if (command.requestId !== '') this.#requestIds.add(command.requestId);
-      this.#isFull ||= command.setsPolicy === true;
+      this.#isFull ||= command.policy?.kind === 'fail-open';
       if (!this.#isFull) continue;
       revision = Math.max(revision, (results[i]?.revision ?? 0) - 1);
       const isNew = (results[i]?.revision ?? 0) > revision;

@@ -2,11 +2,14 @@ import { must } from '../../../../src/base/assert.ts';
 import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { SettingOperation, SettingsChange } from '../types.ts';
 
-// Independent decoders for src/core/state-machine/tables/config-table.ts, lock-table.ts and missing-table.ts.
+// Independent decoders for src/core/state-machine/tables/config-table.ts, lock-table.ts, missing-table.ts and
+// policy-table.ts.
 
 const operationKinds = ['put', 'delete', 'restore'] as const;
 const lockKinds = ['lock', 'unlock', 'release'] as const;
 const lockOutcomes = ['held', 'waiting', 'taken', 'released', 'absent', 'lease-absent'] as const;
+const policyForms = ['route', 'tls', 'fallback', 'remote', 'fail-open', 'warm-up', 'zones', 'guarded-route'] as const;
+const guardStates = ['watching', 'rolled-back', 'promoted'] as const;
 
 export interface SettingsResult {
   readonly succeeded: boolean;
@@ -86,6 +89,43 @@ export function readMissing(reader: WireReader): LoggedMissing {
       state: must(['passing', 'silent', 'dropped'][reader.byte()], 'state of a missing instance'),
     })),
   };
+}
+
+export interface LoggedShare {
+  readonly version: string;
+  readonly percent: number;
+}
+
+export interface LoggedGuard {
+  readonly version: string;
+  readonly state: (typeof guardStates)[number];
+  readonly startTimeMs: number;
+}
+
+/** A change of a policy. `kind` `other`: no checker models it. */
+export type LoggedPolicy = { readonly path: string } & (
+  | { readonly kind: 'route'; readonly shares: readonly LoggedShare[]; readonly guard?: LoggedGuard }
+  | { readonly kind: 'warm-up'; readonly durationMs: number }
+  | { readonly kind: 'fail-open' | 'other' }
+);
+
+export function readPolicy(reader: WireReader): LoggedPolicy {
+  const isForgotten = reader.byte() === 1;
+  const path = `${reader.sizedString()}/${reader.sizedString()}`;
+  const form = isForgotten ? undefined : policyForms[reader.byte()];
+  if (form === 'warm-up') return { path, kind: form, durationMs: reader.varint() };
+  if (form !== 'route' && form !== 'guarded-route') return { path, kind: form === 'fail-open' ? form : 'other' };
+  const share = (): LoggedShare => ({ version: reader.sizedString(), percent: reader.varint() });
+  const shares = listIn(reader, share);
+  if (form === 'route') return { path, kind: 'route', shares };
+  reader.varint();
+  const version = reader.sizedString();
+  listIn(reader, () => reader.sized());
+  listIn(reader, () => reader.varint());
+  for (let i = 0; i < 2; i++) reader.varint();
+  const state = must(guardStates[reader.byte()], 'state of a guard');
+  listIn(reader, share);
+  return { path, kind: 'route', shares, guard: { version, state, startTimeMs: reader.varint() } };
 }
 
 function listIn<T>(reader: WireReader, read: () => T): T[] {

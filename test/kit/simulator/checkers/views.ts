@@ -8,6 +8,8 @@ export interface LedgerInstance extends SeenInstance {
   /** Its check fails. */
   readonly failing: boolean;
   readonly drained: boolean;
+  /** Absent: it has its full share. `startMs` 0: it has not begun. */
+  readonly warmUp?: { readonly percent: number; readonly startMs: number };
 }
 
 /** Decodes an InstanceView {spec, meta} independently, by the field numbers of proto/rollcall/v1/instance.proto. */
@@ -16,6 +18,7 @@ export function readView(key: KeyText, view: Uint8Array): LedgerInstance {
   const tags: string[] = [];
   const numbers = [0, 0, 0, 0, 0, 0, 0];
   let [failing, drained] = [false, false];
+  const mark = [0, 0, 0];
   const reader = new WireReader(view);
   while (reader.next()) {
     if (reader.field === 1) {
@@ -28,17 +31,22 @@ export function readView(key: KeyText, view: Uint8Array): LedgerInstance {
     } else if (reader.field === 2) {
       const meta = reader.message();
       while (meta.next()) numbers[meta.field] = meta.uint();
-    } else {
+    } else if (reader.field === 6) {
+      const fields = reader.message();
+      while (fields.next()) mark[fields.field] = fields.uint();
+    } else if (reader.field === 3) {
       const condition = reader.message();
       while (condition.next()) {
         failing ||= condition.field === 1;
         drained ||= condition.field === 3;
         condition.skip();
       }
-    }
+    } else reader.skip();
   }
   const [, incarnation = 0, createRevision = 0, modifyRevision = 0, , , leaseId = 0] = numbers;
-  return { key, value, incarnation, createRevision, modifyRevision, leaseId, tags, failing, drained };
+  const [, percent = 0, startMs = 0] = mark;
+  const instance = { key, value, incarnation, createRevision, modifyRevision, leaseId, tags, failing, drained };
+  return percent === 0 ? instance : { warmUp: { percent, startMs }, ...instance };
 }
 
 /** Returns the number in a metadata pair if the pair holds the value, otherwise `known`. */

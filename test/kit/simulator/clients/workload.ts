@@ -65,7 +65,7 @@ export class Workload {
   readonly #options: WorkloadOptions;
   readonly #world: ClientWorld;
   readonly #timers = new Set<Timer>();
-  #probes = 0;
+  #separate = 0;
   /** Actions that were begun. */
   actions = 0;
 
@@ -129,11 +129,15 @@ export class Workload {
     for (const host of this.hosts) host.mend();
   }
 
+  /** Starts a client that no fault strikes. */
+  separateProcess(name: string, timeoutMs: number): ClientProcess {
+    this.#separate += 1;
+    return this.#host(`${name}${this.#separate}`, this.hosts.length + this.#separate, timeoutMs).process;
+  }
+
   /** Writes from a separate client. Returns whether the write was acknowledged in time. */
   async probe(timeoutMs: number = 10_000): Promise<boolean> {
-    this.#probes += 1;
-    const host = this.#host(`probe${this.#probes}`, this.hosts.length + this.#probes, timeoutMs);
-    const { process } = host;
+    const process = this.separateProcess('probe', timeoutMs);
     const key = 'default/probe/one';
     const value = this.#world.recorder.next('value');
     const action = { kind: 'register', key, value, lifetime: 'persistent', leaseId: 0, ttlMs: 0 } as const;

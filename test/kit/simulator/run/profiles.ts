@@ -19,6 +19,7 @@ export const generalProfileNames = [
   'swarm',
   'consul',
   'missing',
+  'rollouts',
 ] as const;
 
 type GeneralName = (typeof generalProfileNames)[number];
@@ -141,6 +142,15 @@ const shapes: { readonly [Name in GeneralName]: Shape } = {
     weights: { process: 3, network: 3, disk: 0.5, directory: 0.5, clock: 1, membership: 0.5 },
     work: { ...mixedWork, writes: 2, leases: 6 },
   },
+  // A rollback needs half a minute under one leader.
+  rollouts: {
+    safetyMs: 400_000,
+    tickMs: [200],
+    actions: 600,
+    faults: 40,
+    weights: { process: 3, network: 3, disk: 0.5, directory: 0.5, clock: 1, membership: 0.5 },
+    work: { ...mixedWork, ttlScale: 2, writes: 2, reads: 2, sessions: 6 },
+  },
   consul: {
     safetyMs: 90_000,
     tickMs: dense,
@@ -193,7 +203,7 @@ function planGeneral(seed: number, profile: GeneralName, random: Random): RunPla
     profile,
     ids: below(8) === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'],
     // Derived from the seed, so that it consumes no random draw.
-    beginsOlder: seed % 3 === 0 && !missing,
+    beginsOlder: seed % 3 === 0 && !missing && profile !== 'rollouts',
     // Consul's API needs level 8.
     olderLevel: consul ? 8 : 1,
     consulActions: consul ? 900 : 0,

@@ -28,4 +28,5 @@ export const regressionSeeds: readonly SeedRun[] = [
   // A blocking query reaches a member that starts while it is cut off.
   { seed: 5049, profile: 'consul' },
   { seed: 1, profile: 'missing' },
+  { seed: 1, profile: 'rollouts' },
 ];

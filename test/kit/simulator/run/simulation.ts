@@ -23,6 +23,7 @@ import { RunRecorder } from './recorder.ts';
 import { Situations } from './situations.ts';
 import { Trace } from './trace.ts';
 import { setFailOpenFull } from '../operators/fail-open.ts';
+import { RolloutOperator } from '../operators/rollouts.ts';
 
 export interface Violation {
   readonly checker: string;
@@ -84,6 +85,7 @@ export class Simulation {
   readonly #situations: Situations;
   readonly #observers: readonly Observer[];
   readonly #random: SeededRandom;
+  #rollouts: RolloutOperator | undefined;
   #violation: Violation | undefined;
   #steps = 0;
 
@@ -191,6 +193,7 @@ export class Simulation {
     this.#workload.start();
     this.#consul.start();
     if (plan.profile === 'missing') setFailOpenFull(this.#cluster, this.world);
+    if (plan.profile === 'rollouts') this.#startRollouts();
     await this.#advance(plan.safetyMs);
     await this.#liveness();
     if (this.#violation === undefined) {
@@ -201,6 +204,11 @@ export class Simulation {
       }
     }
     return this.#report();
+  }
+
+  #startRollouts(): void {
+    const process = this.#workload.separateProcess('operator', 5_000);
+    this.#rollouts = new RolloutOperator({ seed: this.plan.seed, cluster: this.#cluster, world: this.world, process });
   }
 
   /** Heals all faults, then expects a leader, a successful write, the end of all calls, and equal states. */
@@ -235,6 +243,7 @@ export class Simulation {
     await this.#until('an end of all calls', 90_000, () => this.#recorder.open.size === 0 && this.#consul.isIdle);
     await this.#until('the members that were ordered', settleMsMax, () => this.#isSettled());
     await this.#until('equal states', 10 * electionTimeoutMs, () => this.#isEqual());
+    await this.#until('the last rollouts to begin', 60_000, () => this.#rollouts?.finish() ?? true);
     await this.#disturbChecks();
     // Wait for unrenewed leases to expire and for watches to catch up.
     await this.#advance(restMs * this.plan.work.ttlScale);
@@ -364,6 +373,7 @@ export class Simulation {
   #tell(event: SimEvent): void {
     if (this.#violation !== undefined) return;
     for (const observer of this.#observers) observer.see(event);
+    this.#rollouts?.see(event);
   }
 
   #serving(member: SimMember, life: SimProcess, services: ServedMember): void {
