@@ -9,7 +9,7 @@ import { contextOf, withClient } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
-import { tryProblems } from './problem-list.ts';
+import { seenFrom, tryProblems } from './problem-list.ts';
 import { requireLeader } from './status-command.ts';
 import {
   limitationNotes,
@@ -81,7 +81,10 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
       const isOfVariable = command.getOptionValueSourceWithGlobals('server') === 'env';
       const view = isOfVariable ? withoutStrays(found, output) : found;
       const health = healthOf(view, servers, nowMs);
-      const notes = [...ownNotes, ...listedNotes(listed, health.problems, ownNotes)];
+      const notes = [
+        ...ownNotes,
+        ...listedNotes(listed && seenFrom(context.namespace, listed), health.problems, ownNotes),
+      ];
       const { leader } = view;
       if (output.format === 'json') {
         const advised = <T extends { readonly next: string }>(each: T): T => ({

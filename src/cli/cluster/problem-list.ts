@@ -18,6 +18,7 @@ export async function tryProblems(client: RollcallClient, timeoutMs: number): Pr
     return {
       problems: [],
       services: [],
+      lostHosts: [],
       computedMs: 0,
       gaps: [`the list of problems cannot be read: ${error.message}`],
     };
@@ -34,4 +35,14 @@ export async function onceComputed(read: () => Promise<ProblemsListed>): Promise
 
 export function openProblems(listed: ProblemsListed | undefined): readonly Problem[] {
   return listed?.problems.filter(({ endedMs }) => endedMs === 0) ?? [];
+}
+
+/** For a user whose commands go to this namespace. The members' next steps name every namespace but `default`. */
+export function seenFrom(namespace: string, listed: ProblemsListed): ProblemsListed {
+  const problems = listed.problems.map((each) =>
+    namespace === 'default' || each.subject.namespace !== 'default'
+      ? each
+      : { ...each, next: each.next.replace(/(`rollcall [^`]*)`/g, '$1 --namespace default`') },
+  );
+  return { ...listed, problems };
 }

@@ -9,7 +9,7 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { checkGivenService } from '../registry/instance-options.ts';
 import { unknownService } from '../registry/read-commands.ts';
-import { onceComputed, openProblems } from './problem-list.ts';
+import { onceComputed, openProblems, seenFrom } from './problem-list.ts';
 
 const examples = `
 Examples:
@@ -33,7 +33,10 @@ export function addProblemsCommand(program: Command, io: CliIo, done: (exitCode:
       if (service !== undefined) checkGivenService(service);
       const listed = await withRetryNotices(context, (client) => read(client, context, service));
       const { computedMs, gaps } = listed;
-      const problems = listed.problems.map((each) => ({ ...each, next: output.advice(each.next) }));
+      const problems = seenFrom(context.namespace, listed).problems.map((each) => ({
+        ...each,
+        next: output.advice(each.next),
+      }));
       if (output.format === 'json') await output.json('rollcall.problems.v1', { problems, gaps, computedMs });
       else {
         const unknown = gaps.map((gap) => `unknown: ${gap}`);

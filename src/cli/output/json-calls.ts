@@ -77,6 +77,15 @@ export const callDocuments = {
       }),
       'at most 10,000, those with the most failing instances first',
     ),
+    lost: list(
+      part('lost-host', {
+        host: text('as in `hosts`, where it may be missing'),
+        zone: text('of the lost instances'),
+        instances: count('those that have expired or crashed, and were not replaced'),
+        sinceMs: count('the first loss, Unix milliseconds'),
+      }),
+      'hosts that have lost instances in the last 15 minutes',
+    ),
     total: count('all hosts'),
     ...responseFields,
   }),

@@ -95,7 +95,10 @@ export class Output {
 
   /** Rewrites commands in backticks to match how the user invoked the program, such as `npx rollcall`. */
   advice(text: string): string {
-    return text.replaceAll('`rollcall ', `\`${this.#programName} `);
+    return text.replace(/`rollcall (?=([^`]*))/g, (_, rest: string) => {
+      const hasNamespace = /(?:^| )--namespace /.test(rest);
+      return `\`${hasNamespace ? this.#programName.replace(/ --namespace .*/s, '') : this.#programName} `;
+    });
   }
 }
 

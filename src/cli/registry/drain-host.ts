@@ -3,6 +3,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ServiceMatch } from '../../client/types.ts';
 import { shortName } from '../../format/map-text.ts';
+import { openProblems, tryProblems } from '../cluster/problem-list.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
@@ -37,8 +38,9 @@ export async function drainHost(
   const found = await client.searchInstances({ host });
   const { canDrainHost: allServices } = found;
   let { services } = found;
-  if (isUnknown(found) && !allServices) throw unknownHost(host);
-  if (isUnknown(found) && !force) {
+  const lost = isUnknown(found) ? await servicesLostOn(client, context, host) : [];
+  if (isUnknown(found) && lost.length === 0 && !allServices) throw unknownHost(host);
+  if (isUnknown(found) && lost.length === 0 && !force) {
     throw unknownHost(host, 'write it as `rollcall hosts` lists it, or add --force to drain it while it is empty');
   }
   const emptied = services.filter(({ otherCallable }) => otherCallable === 0).map(nameOf);
@@ -55,14 +57,14 @@ export async function drainHost(
     ({ services } = await client.searchInstances({ host }));
     drained = services.map(({ namespace, service }) => ({ namespace, service, revision }));
   } else {
-    drained = await forEachService(context, services, async ({ namespace, service }) => {
+    drained = await forEachService(context, [...services, ...lost], async ({ namespace, service }) => {
       return { namespace, service, revision: await drain({ namespace, service }) };
     });
   }
   if (output.format === 'table') {
     const rows = services.map((each) => [nameOf(each), `${each.instances + each.missing}`, `${each.otherCallable}`]);
     const table = rows.length === 0 ? [] : tableLines(['SERVICE', 'DRAINED', 'STILL CALLABLE'], rows);
-    await output.lines([`drained ${counted(services.length, 'service')} on host ${host}`, ...table]);
+    await output.lines([`drained ${counted(services.length || lost.length, 'service')} on host ${host}`, ...table]);
     output.message(`services that arrive there later are ${allServices ? 'drained too' : 'not drained'}`);
   }
   const error = timeoutMs === undefined ? undefined : await awaitWatchers(client, context, drained, timeoutMs);
@@ -71,6 +73,16 @@ export async function drainHost(
     await output.json('rollcall.host-drain.v1', { host, services, allServices, acknowledged });
   }
   if (error !== undefined) throw error;
+}
+
+/** The services whose instances on a host have expired or crashed. A drain declares that as planned. */
+async function servicesLostOn(client: RollcallClient, { timeoutMs }: CliContext, host: string): Promise<ServiceName[]> {
+  const subjects = openProblems(await tryProblems(client, timeoutMs))
+    .flatMap(({ kind, parts, subject }) => (kind !== 'instances-down' ? [] : parts.length > 0 ? parts : subject))
+    .filter((each) => each.host === host);
+  return [
+    ...new Map(subjects.map(({ namespace, service }) => [`${namespace}/${service}`, { namespace, service }])).values(),
+  ];
 }
 
 export async function undrainHost(

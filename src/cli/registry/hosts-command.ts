@@ -2,9 +2,11 @@ import type { Command } from 'commander';
 import { SystemClock } from '../../base/system-clock.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import type { Consistency, Host, Instance, InstancesFound } from '../../client/types.ts';
+import type { Consistency, Host, Instance, InstancesFound, LostHost } from '../../client/types.ts';
 import { drainText, stateText } from '../../format/callable-text.ts';
 import { shortName } from '../../format/map-text.ts';
+import { formatAge } from '../../base/text/duration.ts';
+import { tryProblems } from '../cluster/problem-list.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import type { Column } from '../output/output.ts';
@@ -57,8 +59,11 @@ export function addHostsCommand(program: Command, io: CliIo): void {
       await withRetryNotices(context, async (client) => {
         if ((host ?? flags.search) === undefined) return showHosts(client, context, consistency);
         const found = await client.searchInstances({ host, text: flags.search, consistency });
-        if (isUnknown(found) && flags.search === undefined) throw unknownHost(host ?? '');
-        return showInstances(context, found);
+        const listed = flags.search === undefined ? await tryProblems(client, context.timeoutMs) : undefined;
+        const lost = listed?.lostHosts.filter((each) => each.host === host) ?? [];
+        if (isUnknown(found) && lost.length === 0 && flags.search === undefined) throw unknownHost(host ?? '');
+        await showInstances(context, found);
+        if (context.output.format !== 'json') for (const each of lost) context.output.message(lostText(each));
       });
     });
 }
@@ -73,9 +78,16 @@ export function unknownHost(host: string, hint: string = 'write it as `rollcall 
   return new CliError(exitCodes.notFound, message, hint, facts);
 }
 
-async function showHosts(client: RollcallClient, { output }: CliContext, consistency: Consistency): Promise<void> {
+function lostText({ host, instances, sinceMs }: LostHost): string {
+  const age = formatAge(Math.max(0, new SystemClock().wallMs() - sinceMs));
+  return printable(`host ${host} has lost ${counted(instances, 'instance')}, the first ${age} ago`);
+}
+
+async function showHosts(client: RollcallClient, context: CliContext, consistency: Consistency): Promise<void> {
+  const { output, timeoutMs } = context;
   const { header, hosts, total } = await client.listHosts({ consistency });
-  if (output.format === 'json') return output.json('rollcall.hosts.v1', { hosts, total, ...header });
+  const { lostHosts: lost = [] } = (await tryProblems(client, timeoutMs)) ?? {};
+  if (output.format === 'json') return output.json('rollcall.hosts.v1', { hosts, total, lost, ...header });
   const columns = [
     ...hostColumns,
     ...(hosts.some(({ missing }) => missing > 0) ? [missingColumn] : []),
@@ -84,6 +96,7 @@ async function showHosts(client: RollcallClient, { output }: CliContext, consist
   if (total === 0) output.message('no instance is registered');
   else await output.columns(columns, hosts, false);
   if (total > hosts.length) output.message(`${total - hosts.length} more hosts are omitted`);
+  for (const each of lost) output.message(lostText(each));
 }
 
 async function showInstances({ output }: CliContext, found: InstancesFound): Promise<void> {

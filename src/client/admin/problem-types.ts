@@ -49,12 +49,22 @@ export interface AffectedService {
 }
 
 /** Everything is healthy only if no problem is open and there are no gaps. */
+export interface LostHost {
+  readonly host: string;
+  readonly zone: string;
+  readonly instances: number;
+  /** The first loss, Unix ms. */
+  readonly sinceMs: number;
+}
+
 export interface ProblemsListed {
   /** At most 500: the open ones by severity, then those that have ended in the last 15 minutes. */
   readonly problems: readonly Problem[];
   /** What the list may lack, in words. */
   readonly gaps: readonly string[];
   readonly services: readonly AffectedService[];
+  /** Hosts with instances that have expired or crashed, and were not replaced. */
+  readonly lostHosts: readonly LostHost[];
   /** Unix ms; 0: not yet. */
   readonly computedMs: number;
 }

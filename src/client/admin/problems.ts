@@ -22,6 +22,7 @@ export async function listProblems(send: SendOrder, options: ProblemsOptions): P
     })),
     gaps: response.gaps,
     services: response.services.map((each) => ({ ...fieldsOf(AffectedService, each), severity: severityOf(each) })),
+    lostHosts: response.lostHosts.map((each) => fieldsOf(rollcall.v1.LostHost, each)),
     computedMs: response.computedMs,
   };
 }

@@ -107,10 +107,13 @@ function* errorFindings(service: CalledService): Generator<Finding> {
     versions.push({ version, ...others });
   }
   const all = versions.reduce<Counts>((a, b) => ({ calls: a.calls + b.calls, errors: a.errors + b.errors }), noTally);
-  const bad = versions.filter(
-    (each) =>
-      each.version !== '' && all.calls - each.calls >= t.timedCalls && standsOut(each, percentOf(without(all, each))),
-  );
+  const bad = versions.filter((each) => {
+    const others = without(all, each);
+    if (each.version === '' || others.calls < t.timedCalls) return false;
+    // Without a route, callers may avoid all instances of a version.
+    const isAvoided = each.errors === each.calls && each.errors > Number(!isFailing('')) && !failsTooOften(others);
+    return isAvoided || standsOut(each, percentOf(others));
+  });
   const rest = bad.reduce(without, all);
   // A quiet service is around the threshold, and has not recovered until a call succeeds.
   const stillFails = isFailing('') && rest.errors > 0 && rest.errors === rest.calls;

@@ -24,6 +24,8 @@ const symptoms: Readonly<Record<string, readonly [string, string]>> = {
 const namedMax = 10;
 const togetherMs = 60_000;
 const partsMax = 100;
+/** Two services may well have the same symptom by chance, or through a shared dependency. */
+const respondingServicesMin = 3;
 
 /** The open ones first, then by severity, then the newest first. */
 export function problemsOf(findings: readonly Finding[]): Problem[] {
@@ -91,37 +93,46 @@ function byCause(findings: readonly Finding[]): (readonly [Cause, Group])[] {
   const take = (
     cause: Cause,
     keyOf: (each: Finding) => string,
-    explains: (group: Group) => boolean,
-  ): (readonly [Cause, Group])[] => {
-    const groups = [...groupBy(left, keyOf).values()].filter(explains);
-    for (const each of groups.flat()) left.delete(each);
-    return groups.map((group) => [cause, group]);
-  };
+    explained: (group: Group) => readonly Finding[],
+  ): (readonly [Cause, Group])[] =>
+    [...groupBy(left, keyOf).values()].flatMap((group) => {
+      const [first, ...rest] = explained(group);
+      if (first === undefined) return [];
+      for (const each of [first, ...rest]) left.delete(each);
+      return [[cause, [first, ...rest]]];
+    });
   const spans = (group: readonly Finding[], field: 'host' | 'target'): boolean => distinct(group, field).length > 1;
   const isOfVersion = (group: Group): boolean => !spans(group, 'target') && group.every((each) => each.suspectsVersion);
   const isOfZone = (group: Group): boolean =>
     spans(group, 'host') && group.filter((each) => each.suspectsZone).length > 1 && !isOfVersion(group);
-  const isOfHost = (group: Group): boolean =>
-    [
-      ...groupBy(
-        group.filter((each) => each.suspectsHost),
-        symptomOf,
-      ).values(),
-    ].some(beganTogether);
+  const ofHost = (group: Group): Finding[] =>
+    [...groupBy(group, symptomOf)].flatMap(([symptom, own]) => {
+      const suspects = own.filter((each) => each.suspectsHost);
+      const isEnough = symptom === '' || distinct(suspects, 'target').length >= respondingServicesMin;
+      return isEnough && beganTogether(suspects) ? own : [];
+    });
   return [
-    ...take('zone', ({ zone }) => zone, isOfZone),
-    ...take('host', ({ host }) => host, isOfHost),
-    ...take('version', ({ target, version }) => `${target} ${version}`, isOfVersion),
+    ...take(
+      'zone',
+      ({ zone }) => zone,
+      (group) => (isOfZone(group) ? group : []),
+    ),
+    ...take('host', ({ host }) => host, ofHost),
+    ...take(
+      'version',
+      ({ target, version }) => `${target} ${version}`,
+      (group) => (isOfVersion(group) ? group : []),
+    ),
     ...take(
       'service',
       ({ target }) => target,
-      () => true,
+      (group) => group,
     ),
   ];
 }
 
 /** Whether two services were affected at about the same time. */
-function beganTogether(group: Group): boolean {
+function beganTogether(group: readonly Finding[]): boolean {
   const sorted = group.toSorted((a, b) => a.sinceMs - b.sinceMs);
   return sorted.some(({ sinceMs, target }, i) => {
     const next = sorted[i + 1];
@@ -129,9 +140,10 @@ function beganTogether(group: Group): boolean {
   });
 }
 
-/** A program that responds badly or exits shows that its machine runs. So only the same symptom suggests the machine. */
+/** A bad response, a closed port or an exit shows that the machine runs. So only the same symptom suggests the machine. */
 function symptomOf({ evidence }: Finding): string {
-  return isCrash(evidence) || evidence.endsWith(failureText('status')) ? evidence : '';
+  const responds = (['status', 'refused'] as const).some((failure) => evidence.endsWith(failureText(failure)));
+  return responds || isCrash(evidence) ? evidence : '';
 }
 
 function plainProblem(group: Group): Problem {
@@ -161,7 +173,7 @@ function instancesProblem(cause: Cause, group: Group): Problem {
   );
   const steps = {
     zone: `check the machines and the network of zone ${zone}; see \`rollcall hosts\``,
-    host: `check that machine, or take its calls away: \`rollcall drain --host ${quoteIfNeeded(host)}\``,
+    host: `check that machine: \`rollcall hosts ${quoteIfNeeded(host)}\`; if it is at fault, take its calls away: \`rollcall drain --host ${quoteIfNeeded(host)}\``,
     version: rollBack(first),
     service: nextStep(first),
   };

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { isCallable, isOffered, metaOf } from '../../core/state-machine/codecs/view-codec.ts';
+import { isCallable, isOffered, metaOf, specOf, statusOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
 import { isCrash } from '../../domain/instances/exit-reason.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
@@ -27,6 +27,13 @@ export type Recorded<Value> = Value & { readonly target: string; readonly atMs: 
 /** A member that is further behind is replaying old changes. */
 const currentMsMax = 10_000;
 const departuresMax = 20;
+const statusDraining = 3;
+
+/** Like `stateOf`, but the checks of an instance that is stopping, or in Consul's maintenance mode, may fail. */
+export function judgedStateOf(view: Uint8Array): ReturnType<typeof stateOf> {
+  const state = stateOf(view);
+  return state === 'failing' && statusOf(specOf(view)) === statusDraining ? undefined : state;
+}
 
 /** Records that are forgotten after some time. Each namespace has its own limit. */
 class Recent<Value> {
@@ -102,17 +109,17 @@ export class InstanceEvents {
     const { createTimeMs: createdMs, leaseId } = metaOf(before);
     if (event.kind === 'put') {
       if (!isCallable(before)) return;
-      if (stateOf(event.view) === 'failing') this.#flapped(name, 'it has gone down', nowMs);
+      if (judgedStateOf(event.view) === 'failing') this.#flapped(name, 'it has gone down', nowMs);
       else if (leaseId !== 0 && metaOf(event.view).leaseId !== leaseId)
         this.#flapped(name, 'a new registration has replaced it', nowMs);
     } else if (event.cause !== 'lease-expired' && !isCrash(event.reason)) {
       const service = { ...name, id: '' };
       if (leaseId === 0 || nowMs - createdMs > thresholds.longLivedMs) this.removals.set(service, nowMs, () => ({}));
-      if (stateOf(before) === 'failing') return;
+      if (judgedStateOf(before) === 'failing') return;
       this.departures.set(service, nowMs, (known) => ({
         startsMs: [createdMs, ...(known?.startsMs ?? [])].sort((a, b) => b - a).slice(0, departuresMax),
       }));
-    } else if (isOffered(before) || stateOf(before) === 'failing') {
+    } else if (isOffered(before) || judgedStateOf(before) === 'failing') {
       const crash = isCrash(event.reason) ? event.reason : '';
       this.losses.set(name, nowMs, () => ({ createdMs, crash, ...placeOf(before) }));
       if (isCallable(before)) this.#flapped(name, crash ? 'it has crashed' : 'its lease has expired', nowMs);

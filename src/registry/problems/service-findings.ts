@@ -19,7 +19,7 @@ import { thresholds } from '../../domain/problems/thresholds.ts';
 import { addTo, emptyTally, stateOf, type Tally } from '../api/registry/health-tally.ts';
 import { errorsText, failsTooOften } from './call-findings.ts';
 import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
-import type { Flaps, Loss, Recorded } from './instance-events.ts';
+import { type Flaps, judgedStateOf, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
 
 export interface InspectedService {
@@ -67,7 +67,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
   const warming: Finding[] = [];
   let hasSettled = false;
   yield* visit(state, target, (view) => {
-    const health = stateOf(view);
+    const health = judgedStateOf(view);
     hasSettled ||= health === 'callable' && nowMs - metaOf(view).createTimeMs > thresholds.warmUpMs;
     addTo(tally, health);
     if (losses.length > 0) startsMs.push(metaOf(view).createTimeMs);

@@ -97,3 +97,25 @@ it('every command, the HTTP API and the metrics show the same problem, until it 
     expect(await run('problems d')).toMatchObject({ exitCode: 3 });
   });
 });
+
+it('the next steps for a lost host and for other namespaces work as printed', async () => {
+  const lose = (namespace: string, service: string, host: string) => {
+    const instance = { namespace, service, id: 'one', endpoints, metadata: { 'rollcall-host': host } };
+    return client.register({ instance, lifetime: { ttlMs: 1_000 } });
+  };
+  await Promise.all([lose('default', 'mail', 'gone'), lose('default', 'sms', 'gone'), lose('team', 'api', 'other')]);
+  const look = async () => {
+    const { stdout } = await run('--namespace team problems');
+    expect(stdout).toContain('host gone: 2 instances of mail, sms are down');
+    expect(stdout).toContain('`rollcall explain api --namespace team`');
+    expect(stdout).toContain('`rollcall explain mail --namespace default`');
+  };
+  await vi.waitFor(look, { timeout: 120_000, interval: 1_000 });
+  for (const line of ['hosts', 'hosts gone'])
+    expect(await run(line)).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining('gone has lost 2 instances'),
+    });
+  expect(await run('drain --host gone')).toMatchObject({ exitCode: 0 });
+  await expect.poll(async () => (await client.problems()).lostHosts.map(({ host }) => host)).toEqual(['other']);
+});

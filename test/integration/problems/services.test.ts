@@ -445,3 +445,46 @@ it('ends failed lookups without a tag as soon as the service has an instance', a
     ['default/web', true],
   ]);
 });
+
+it('keeps a failing version listed while callers avoid its only instance', async () => {
+  const { open, pass, register } = await monitoredCluster();
+  await register('web-1');
+  await register('web-2', { version: 'v2' });
+  const failing = (calls: number) => ({ 'web-1': {}, 'web-2': { calls, errors: calls, version: 'v2' } });
+  await pass(20, failing(2));
+  for (let i = 0; i < 4; i++) {
+    await pass(30, { 'web-1': {} });
+    expect(open()).toEqual(['calls-fail: version v2 of web fails 100% of its calls']);
+    await pass(5, failing(1));
+  }
+});
+
+it("lists no failing check of an instance in Consul's maintenance mode", async () => {
+  const { cluster, open, pass } = await monitoredCluster();
+  const Check = { TCP: '10.0.0.1:80', Interval: '1s', Status: 'passing' };
+  await cluster.call('PUT agent/service/register', { Name: 'web', Address: '10.0.0.1', Port: 80, Check });
+  await cluster.call('PUT agent/service/maintenance/web?enable=true');
+  cluster.closedPorts.add(80);
+  await pass(30);
+  expect(open()).toEqual([]);
+  await cluster.call('PUT agent/service/maintenance/web?enable=false');
+  await pass(30);
+  expect(open()).toEqual(['service-down: web has no healthy instance']);
+});
+
+it('blames a host that responds only for three services with the same symptom', async () => {
+  const { cluster, open, pass, register } = await monitoredCluster();
+  const check = { kind: rollcall.v1.CheckKind.CHECK_KIND_TCP, intervalMs: 1_000 };
+  await register('web-1 cart-1 pay-1 mail-1');
+  await register('mail-2', { status: down });
+  await register('web-2 cart-2', { check });
+  cluster.closedPorts.add(80);
+  await pass(25);
+  expect(open().filter((each) => each.includes('host'))).toEqual([]);
+  await register('pay-2', { check });
+  await pass(25);
+  expect(open()).toEqual([
+    'instances-down: host 10.0.0.2: 3 instances of cart, pay, web are down',
+    'instances-down: instance mail-2 of mail is down',
+  ]);
+});
