@@ -56,6 +56,9 @@ def test_client_errors_never_include_errors(client: Client, connect: Connect) ->
     for status in (200, 400, 429, 499, 500):
         send("GET", f"http://web/{status}")
     assert take() == [(5, 1, 3)]
+    for status in (200, 404, 500):
+        client.pick("web").done(status=status)
+    assert take() == [(3, 1, 1)]
     with pytest.raises(BREAKS):
         send("GET", "http://web/body/404")
     assert take() == [(1, 1, 0)]

@@ -41,6 +41,12 @@ class Outcome(Enum):
     UNAVAILABLE = auto()  # 502, 503 or 504.
     NO_RESPONSE = auto()
 
+    @classmethod
+    def of_status(cls, status: int) -> "Outcome":
+        if status in (502, 503, 504):
+            return cls.UNAVAILABLE
+        return cls.SUCCESS if status < 500 else cls.ERROR
+
 
 @dataclass(eq=False, slots=True)
 class Server:

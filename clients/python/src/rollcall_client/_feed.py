@@ -115,9 +115,12 @@ class Pick:
         """Where to send the call."""
         return self._server.target
 
-    def done(self, *, failed: bool = False) -> None:
-        """Reports the outcome; only the first report counts. `failed`: the instance did not respond."""
-        self._record(Outcome.NO_RESPONSE if failed else Outcome.SUCCESS)
+    def done(self, *, failed: bool = False, status: int = 0) -> None:
+        """Reports the outcome; only the first report counts.
+
+        `failed`: the instance did not respond. `status`: the HTTP status of its response, if there is one.
+        """
+        self._record(Outcome.NO_RESPONSE if failed else Outcome.of_status(status), status=status)
 
     def __enter__(self) -> Target:
         return self.target
@@ -128,9 +131,9 @@ class Pick:
         else:
             self._record(Outcome.ERROR, cancelled=not isinstance(error, Exception))
 
-    def _record(self, outcome: Outcome, *, cancelled: bool = False) -> None:
+    def _record(self, outcome: Outcome, *, status: int = 0, cancelled: bool = False) -> None:
         if not self._done:
             self._done = True
-            self._feed.record(self._server, outcome, self._call, cancelled=cancelled)
+            self._feed.record(self._server, outcome, self._call, status=status, cancelled=cancelled)
             if self._span:
                 self._span.end(outcome)

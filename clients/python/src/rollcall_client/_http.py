@@ -15,7 +15,6 @@ from ._feed import Feed
 from ._spans import start_span
 
 _IDEMPOTENT = frozenset(("DELETE", "GET", "HEAD", "OPTIONS", "PUT", "TRACE"))
-_UNAVAILABLE = frozenset((502, 503, 504))
 
 
 class Services:
@@ -142,11 +141,9 @@ class Call:
 
     def responded(self, status: int) -> bool:
         self.server.certified_by_name = self._by_name
-        if status in _UNAVAILABLE:
-            self._record(Outcome.UNAVAILABLE)
-            return self._is_repeatable() and self._retry()
-        self._record(Outcome.SUCCESS if status < 500 else Outcome.ERROR, status=status)
-        return False
+        outcome = Outcome.of_status(status)
+        self._record(outcome, status=status)
+        return outcome is Outcome.UNAVAILABLE and self._is_repeatable() and self._retry()
 
     def failed(self, error: BaseException, *, sent: bool, timed_out: bool) -> bool:
         """A request that timed out after it was sent is not repeated: the caller's time is used up."""
