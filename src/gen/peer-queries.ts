@@ -528,7 +528,7 @@ export function writeGuardedCallsResponse(writer: WireWriter, message: GuardedCa
   for (const item of message.services) { writeGuardedServiceCalls(writer.beginMessage(1), item); writer.endMessage(); }
 }
 
-export function readGuardedCallsResponse(reader: WireReader, max: Readonly<Record<'services' | 'reporters' | 'counts', number>>): GuardedCallsResponse {
+export function readGuardedCallsResponse(reader: WireReader, max: Readonly<Record<'services' | 'reporters' | 'instances' | 'counts', number>>): GuardedCallsResponse {
   const $services: GuardedCallsResponse['services'][number][] = [];
   while (reader.next()) {
     switch (reader.field) {
@@ -545,6 +545,7 @@ export interface GuardedServiceCalls {
   readonly canary: GuardedSide | undefined;
   readonly others: GuardedSide | undefined;
   readonly reporters: readonly string[];
+  readonly instances: readonly GuardedInstance[];
 }
 
 export function writeGuardedServiceCalls(writer: WireWriter, message: GuardedServiceCalls): void {
@@ -553,14 +554,16 @@ export function writeGuardedServiceCalls(writer: WireWriter, message: GuardedSer
   if (message.canary !== undefined) { writeGuardedSide(writer.beginMessage(3), message.canary); writer.endMessage(); }
   if (message.others !== undefined) { writeGuardedSide(writer.beginMessage(4), message.others); writer.endMessage(); }
   for (const item of message.reporters) writer.stringPresent(5, item);
+  for (const item of message.instances) { writeGuardedInstance(writer.beginMessage(6), item); writer.endMessage(); }
 }
 
-export function readGuardedServiceCalls(reader: WireReader, max: Readonly<Record<'reporters' | 'counts', number>>): GuardedServiceCalls {
+export function readGuardedServiceCalls(reader: WireReader, max: Readonly<Record<'reporters' | 'instances' | 'counts', number>>): GuardedServiceCalls {
   let $target: GuardedServiceCalls['target'] = '';
   let $startTimeMs: GuardedServiceCalls['startTimeMs'] = 0;
   let $canary: GuardedServiceCalls['canary'];
   let $others: GuardedServiceCalls['others'];
   const $reporters: GuardedServiceCalls['reporters'][number][] = [];
+  const $instances: GuardedServiceCalls['instances'][number][] = [];
   while (reader.next()) {
     switch (reader.field) {
       case 1: $target = reader.string(); break;
@@ -568,10 +571,38 @@ export function readGuardedServiceCalls(reader: WireReader, max: Readonly<Record
       case 3: $canary = readGuardedSide(reader.message(), max); break;
       case 4: $others = readGuardedSide(reader.message(), max); break;
       case 5: if ($reporters.push(reader.string()) > max.reporters) throw new WireError('too many reporters', reader.offset); break;
+      case 6: if ($instances.push(readGuardedInstance(reader.message())) > max.instances) throw new WireError('too many instances', reader.offset); break;
       default: reader.skip();
     }
   }
-  return { target: $target, startTimeMs: $startTimeMs, canary: $canary, others: $others, reporters: $reporters };
+  return { target: $target, startTimeMs: $startTimeMs, canary: $canary, others: $others, reporters: $reporters, instances: $instances };
+}
+
+export interface GuardedInstance {
+  readonly id: string;
+  readonly calls: number;
+  readonly quickest: number;
+}
+
+export function writeGuardedInstance(writer: WireWriter, message: GuardedInstance): void {
+  writer.string(1, message.id);
+  writer.uint(2, message.calls);
+  writer.uint(3, message.quickest);
+}
+
+export function readGuardedInstance(reader: WireReader): GuardedInstance {
+  let $id: GuardedInstance['id'] = '';
+  let $calls: GuardedInstance['calls'] = 0;
+  let $quickest: GuardedInstance['quickest'] = 0;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $id = reader.string(); break;
+      case 2: $calls = reader.uint(); break;
+      case 3: $quickest = reader.uint(); break;
+      default: reader.skip();
+    }
+  }
+  return { id: $id, calls: $calls, quickest: $quickest };
 }
 
 export interface GuardedSide {

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import { counted } from '../../base/text/quantities.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import type { Rollout } from '../../client/types.ts';
+import type { Rollout, Route } from '../../client/types.ts';
 import { areSteps, guardLimits, percentOf } from '../../domain/routing/guarded-route.ts';
 import { evidenceText, guardText } from '../../format/rollout-text.ts';
 import { changedByText, shareWords } from '../../format/route-text.ts';
@@ -140,7 +140,6 @@ async function roll(client: RollcallClient, context: CliContext, plan: RolloutPl
   const { service } = plan;
   const clock = clockOf(context);
   const signal = io.interrupted();
-  await checkComparable(client, plan);
   const printed = { revision: 0, verdict: '', atMs: 0 };
   const onProgress = async (rollout: Rollout): Promise<void> => {
     const [revision, verdict] = [rollout.policy?.revision ?? 0, rollout.progress?.verdict ?? ''];
@@ -151,7 +150,8 @@ async function roll(client: RollcallClient, context: CliContext, plan: RolloutPl
     await output.lines(rolloutLines(rollout));
     if (isNewStep) await warnOfOverload(client, context, plan, rollout);
   };
-  const end = await runRollout(plan, { client, clock, signal, onProgress });
+  const beforeStart = (route: Route | undefined): Promise<void> => checkComparable(client, plan, route);
+  const end = await runRollout(plan, { client, clock, signal, beforeStart, onProgress });
   if (output.format === 'json') await printJson(context, service, end);
   else {
     const [result, next] = endText(plan, end, clock.wallMs());
@@ -161,13 +161,13 @@ async function roll(client: RollcallClient, context: CliContext, plan: RolloutPl
   return exitCodeOf[end.outcome];
 }
 
-/** Catches a misspelt service before it gets a route. */
-async function checkComparable(client: RollcallClient, plan: RolloutPlan): Promise<void> {
+/** Without another version, the new one would get all calls. This also catches a misspelt service. */
+async function checkComparable(client: RollcallClient, plan: RolloutPlan, route: Route | undefined): Promise<void> {
   const { namespace, service, version } = plan;
-  if ((await client.getRollout(service, { namespace })).policy !== undefined) return;
+  const excluded = [version, ...(route?.shares ?? []).flatMap((share) => (share.percent === 0 ? share.version : []))];
   const { instances } = await client.discover({ namespace, service });
-  if (instances.some((each) => each.version !== version)) return;
-  const message = `${service} has no instance${instances.length > 0 ? ` of another version than ${version}` : ''}`;
+  if (instances.some((each) => !excluded.includes(each.version))) return;
+  const message = `${service} has no instance${instances.length > 0 ? ' of another version that may get calls' : ''}`;
   const hint = 'a rollout compares versions, so start it while the former one runs; deploy a first version without it';
   throw new CliError(exitCodes.notFound, message, hint, { reason: 'UNKNOWN_SERVICE', field: 'service' });
 }

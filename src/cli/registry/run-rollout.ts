@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { Guard, GuardOptions, Rollout, RolloutProgress } from '../../client/types.ts';
+import type { Guard, GuardOptions, Rollout, RolloutProgress, Route, TrafficPolicy } from '../../client/types.ts';
 import { percentOf } from '../../domain/routing/guarded-route.ts';
 import { unlessAborted } from '../unless-aborted.ts';
 
@@ -41,6 +41,8 @@ export interface RolloutRuntime {
   readonly client: RollcallClient;
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** Called with the present route, unless a rollout is continued. It may reject. */
+  readonly beforeStart: (route: Route | undefined) => Promise<void>;
   /** Called about once a second. */
   readonly onProgress: (rollout: Rollout) => Promise<void> | void;
 }
@@ -128,12 +130,28 @@ class RolloutRun {
     if (this.#startedFrom !== undefined && revision !== this.#startedFrom) return 'overridden';
     if (percent === 100) return 'promoted';
     // A pipeline that is repeated must not bring a bad version back.
-    if (!force && guard?.state === 'rolled-back' && guard.version === version) return 'rolled-back';
+    const isExcluded = !force && percent === 0 && route?.shares.some((share) => share.version === version);
+    const rollback = isExcluded ? await this.#lastRollback() : undefined;
+    if (rollback !== undefined) {
+      this.last = { policy: rollback };
+      return 'rolled-back';
+    }
     if (!force && guard?.state === 'watching' && guard.version !== version) return 'blocked';
-    const settings = this.#settings(guard?.state === 'watching' && guard.version === version ? guard : undefined);
+    const continued = guard?.state === 'watching' && guard.version === version ? guard : undefined;
+    if (continued === undefined) await this.#runtime.beforeStart(route);
+    const settings = this.#settings(continued);
     this.#startedFrom = revision;
     await this.#set(percent || (settings.steps?.[0] ?? 0), settings, revision);
     return undefined;
+  }
+
+  /** The route with which the version's last guard has rolled it back, if it did. */
+  async #lastRollback(): Promise<TrafficPolicy | undefined> {
+    const { client, signal } = this.#runtime;
+    const { namespace, service, version } = this.#plan;
+    const { policies } = await client.listPolicies({ namespace, service, history: true, signal });
+    const last = [this.last.policy, ...policies].find((each) => each?.guard?.version === version);
+    return last?.guard?.state === 'rolled-back' ? last : undefined;
   }
 
   #settings(present: Guard | undefined): GuardOptions {

@@ -30,7 +30,7 @@ export interface ServiceTls {
 export interface GuardOptions {
   /** The route must give it a share. With 100, the guard ends as `promoted`. */
   readonly version: string;
-  /** The identities whose reports count, at most 8. Default: all that may read the service. */
+  /** The identities whose reports count, at most 8. Default: those of the guard that it continues, or else all. */
   readonly reporters?: readonly string[] | undefined;
   /** The rising percentages of a rollout, ending with 100. The route then names only `version`; members add the rest. */
   readonly steps?: readonly number[] | undefined;

@@ -81,14 +81,14 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
     throw full(`there are ${servicesMax} services, the maximum; deregister the instances of some first`);
   }
   const { storedBytes } = state;
-  if (storedBytes < bytesMax || !addsData(command, state)) return;
+  if (storedBytes < bytesMax || !needsSpace(command, state)) return;
   throw full(
     `the registry holds ${storedBytes} bytes, and storage.stateBytesMax is ${bytesMax}; deregister instances ` +
       'or delete keys that are not needed, or raise the limit on every member',
   );
 }
 
-/** Whether a lack of memory or disk space rejects the command. */
+/** Whether a full registry, or a lack of memory or disk space, rejects the command. */
 export function needsSpace(command: Command, state: Registry): boolean {
   const { body } = command;
   // Drains and routes are allowed: they are few, and steer traffic away from failures.

@@ -70,6 +70,13 @@ export function stepRoute(former: readonly VersionShare[], version: string, perc
   return [{ version, percent }, ...scaled(kept, restOf(former), 100 - percent)];
 }
 
+/** Whether the route gives calls to one of these versions. */
+export function servesAny(shares: readonly VersionShare[], versions: readonly string[]): boolean {
+  const percentFor = (version: string): number =>
+    shares.find((each) => each.version === version)?.percent ?? restOf(shares);
+  return versions.some((version) => percentFor(version) > 0);
+}
+
 function restOf(shares: readonly VersionShare[]): number {
   return shares.reduce((left, { percent }) => left - percent, 100);
 }

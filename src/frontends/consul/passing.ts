@@ -20,7 +20,8 @@ function passingWeights(whole: CallableSet<Candidate>, matching: ReadonlySet<str
   );
   const called = routingAnswer(set).filter(({ priority }) => priority === priorities.called);
   const isExact = called.every(
-    ({ group, instance }) => group === called[0]?.group && instance.weight % consulWeightUnit === 0,
+    ({ group, instance: { warmUpPercent, weight } }) =>
+      group === called[0]?.group && weight % consulWeightUnit === 0 && warmUpPercent === undefined,
   );
   const largest = called.reduce((max, { share }) => Math.max(max, share), 0);
   return new Map(

@@ -8,7 +8,7 @@ import { serviceTarget } from '../api/allowed-commands.ts';
 import type { Guards } from '../api/rollout/guards.ts';
 import { type Finding, finding, shortName } from './finding.ts';
 
-export type RolloutSource = Pick<Guards, 'findings' | 'hasInstances'>;
+export type RolloutSource = Pick<Guards, 'findings' | 'versionsOf'>;
 
 export function* rolloutFindings(state: Registry, guards: RolloutSource, nowMs: number): Generator<Finding> {
   for (const record of policiesOf(state.table(policyTableName), 'route')) {
@@ -19,14 +19,26 @@ export function* rolloutFindings(state: Registry, guards: RolloutSource, nowMs: 
     const who = `version ${version} of ${shortName(target)}`;
     if (guard.state === 'rolled-back') {
       // A pipeline may stop the instances before the next scan.
-      if (ageMs >= thresholds.rolledBackMs && !guards.hasInstances(record, version)) continue;
+      if (ageMs >= thresholds.rolledBackMs && !guards.versionsOf(record).includes(version)) continue;
       const title = `${who} was rolled back`;
-      yield finding('rollout-rolled-back', { target, version, title, evidence: guard.evidence, sinceMs: record.timeMs });
+      yield finding('rollout-rolled-back', {
+        target,
+        version,
+        title,
+        evidence: guard.evidence,
+        sinceMs: record.timeMs,
+      });
       continue;
     }
     const { detail = '', verdict } = guards.findings(record) ?? {};
     const stuck = (title: string, evidence: string): Finding =>
-      finding('rollout-stuck', { target, version, title, evidence, severity: verdict === 'failing' ? 'critical' : 'warning' });
+      finding('rollout-stuck', {
+        target,
+        version,
+        title,
+        evidence,
+        severity: verdict === 'failing' ? 'critical' : 'warning',
+      });
     if (verdict === 'failing') yield stuck(`${who} is bad, but no other version can take its calls`, detail);
     else if (verdict === 'rejecting') yield stuck(`the rollout of ${who} has stopped`, detail);
     else if (guard.steps.length > 0 && ageMs > guard.stepTimeMs + thresholds.rolloutMs) {

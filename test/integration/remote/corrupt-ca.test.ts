@@ -43,7 +43,7 @@ it('reports a corrupt CA that is already stored', async () => {
   const policy = { kind: 'remote', servers, ca: withMonth13(1), gateway: '' } as const;
   await cluster.outcome(
     changePolicy(
-      { replica, access: permissiveAccess(), clock: cluster.clock, guards: { hasInstances: () => false } },
+      { replica, access: permissiveAccess(), clock: cluster.clock, guards: { versionsOf: () => [] } },
       { ...parse(valid), policy },
       { actor: 'anonymous', origin: '' },
     ),

@@ -3,11 +3,12 @@ import { expect, it } from 'vitest';
 import { growthLimits } from '../../../src/core/replica/rejections.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
+import { encodePolicyCommand } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { followerOf, rejectionOf, started } from './cluster-helpers.ts';
 
-it('a full registry rejects growth on every member, but accepts removals', async () => {
+it('a full registry rejects growth on every member, but accepts routes and removals', async () => {
   const stateBytesMax = 64 * 1024;
   const cluster = new MemoryCluster({ stateBytesMax });
   const leader = await started(cluster);
@@ -20,6 +21,10 @@ it('a full registry rejects growth on every member, but accepts removals', async
   expect([registered > 10, bytes >= stateBytesMax, bytes < stateBytesMax + 10_000]).toEqual([true, true, true]);
   expect(await rejectionOf(cluster, cluster.register(leader, 'further'))).toBe('OVERLOADED');
   await expect(cluster.outcome(cluster.register(leader, 'further'))).rejects.toThrow(/storage.stateBytesMax is 65536/);
+  const policy = { kind: 'route', shares: [{ version: 'bad', percent: 0 }], reviewAfterMs: 1_000 } as const;
+  const command = encodePolicyCommand({ kind: 'set-if', namespace: 'default', service: 's', policy, revision: 0 });
+  const rollback = cluster.execute(follower, { kind: 'change-table', table: 'policies', command });
+  expect(await rejectionOf(cluster, rollback)).toBe('no refusal');
   const name = { namespace: 'default', service: 's', id: 'i-0' };
   await cluster.outcome(cluster.execute(follower, { kind: 'deregister', name, incarnation: 0 }));
   expect(cluster.replica(leader).state.counts().instances).toBe(registered - 1);

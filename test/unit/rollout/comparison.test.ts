@@ -71,10 +71,10 @@ function rollOut(given: Case) {
   const { canary = others } = given;
   const steps = given.share === undefined ? [0.05, 0.25, 0.5] : [given.share];
   const comparison = new Comparison();
-  const capacity = { canary: 2, warming: 0, others: otherInstances };
   let verdict;
   for (let seconds = 5; seconds <= 1_800; seconds += 5) {
     const share = steps[0] ?? 1;
+    const capacity = { canary: 2, warming: 0, others: otherInstances, share };
     const shared = seconds > 60 && seconds <= 180 ? outage : 0;
     const hiccup = roll() < hiccups / 360 ? pick('errors', 'slow') : '';
     const errorsOf = ({ errors = 0 }: Version) => errors + (1 - errors) * shared;
@@ -90,8 +90,8 @@ function rollOut(given: Case) {
       }
     }
     const interval = { canary: failing(own, tried.canary), others: failing(rest, tried.others), ms: 5_000 };
-    comparison.add(interval, forcedRetries(capacity));
-    ({ verdict } = verdictOf(comparison, guard, capacity, false));
+    comparison.add(interval, (counted) => forcedRetries(capacity, counted));
+    ({ verdict } = verdictOf(comparison, guard, capacity));
     if (verdict === 'failing' || verdict === 'rejecting') return { verdict, seconds, comparison };
     if (verdict !== 'passed' || given.share !== undefined) continue;
     steps.shift();
@@ -139,6 +139,11 @@ it.each<[string, Version, string]>([
   expect(count(50, make, verdict)).toBe(50);
 });
 
+it('does not take the errors of a bad version for the retries of a single, failing old instance', () => {
+  const given = { perSecond: 100, otherInstances: 1, others: { errors: 0.05 }, canary: { errors: 0.8 }, share: 0.05 };
+  for (let run = 0; run < 20; run++) expect(rollOut(given)).toSatisfy(({ seconds }) => seconds < 120);
+});
+
 it('tolerates a difference in latency that nobody would notice', () => {
   const make = () => ({ perSecond: 100, others: { medianMs: 1 }, canary: { medianMs: 5 } });
   expect(count(10, make, 'promoted')).toBe(10);
@@ -154,7 +159,7 @@ it('counts no time or calls without both sides, during an outage of the others, 
   const comparison = new Comparison();
   const good = { ...noSide, calls: 100 };
   const add = (canary: Side, others: Side, times = 1) => {
-    for (let i = 0; i < times; i++) comparison.add({ canary, others, ms: 5_000 }, 0);
+    for (let i = 0; i < times; i++) comparison.add({ canary, others, ms: 5_000 }, () => 0);
   };
   add(noSide, good, 12);
   add(good, noSide, 12);

@@ -87,6 +87,21 @@ describe('a rollout', () => {
     expect(/^undecided: .*/m.exec(text)?.[0]).toMatch(reason);
   });
 
+  it.each([
+    [{ errors: 1 }, 'failed'],
+    [{ ms: 800 }, 'been slow or failed'],
+  ])('holds a step while callers avoid an instance with %o, until that is gone', async (behaviour, how) => {
+    const shop = await Shop.start('v1', 'v1', 'v1', 'v2', 'v2');
+    Object.assign(shop, { calls: 5_000 }).versions['web-5'] = { calls: 1, ...behaviour };
+    const { code, text } = await shop.run('rollout web v2 --steps 50,100 --step-time 20s --max-wait 20s');
+    expect([code, text]).toEqual([
+      7,
+      expect.stringMatching(`undecided: the last \\d calls to its instance web-5 have ${how};`),
+    ]);
+    await shop.client.deregister({ service: 'web', id: 'web-5' });
+    expect((await shop.run('rollout web v2')).code).toBe(0);
+  });
+
   it('counts the errors of a warm-up, but not its slow calls', async () => {
     const shop = await Shop.start('v1', 'v1', 'v1');
     await shop.run('policy web --warm-up 2m');
@@ -124,6 +139,26 @@ describe('a rollout', () => {
     });
     await shop.run('rollout web v3 --start-only --force');
     expect(await shop.route()).toBe('v3=5 v2=0');
+  });
+
+  it('does not bring back a version that was rolled back before a later promotion', async () => {
+    const shop = await Shop.start('v1', 'v1', 'v1', 'v2', 'v3');
+    await shop.run('route web v1=100 v3=0');
+    shop.versions['v2'] = { errors: 1 };
+    const codes = [];
+    for (const line of [quickly, quickly.replace('v2', 'v3'), quickly]) codes.push((await shop.run(line)).code);
+    expect([codes, await shop.route()]).toEqual([[8, 0, 8], 'v3=100 v2=0']);
+  });
+
+  it('starts from the running version if the route has outlived its own', async () => {
+    const shop = await Shop.start('v1', 'bad');
+    await shop.run('route web v0=100 bad=0');
+    await shop.run('rollout web v2 --start-only');
+    expect(await shop.route()).toBe('v2=5 bad=0');
+    await shop.run('route web v0=100 v1=0 bad=0');
+    expect((await shop.run('rollout web v2')).text).toContain(
+      'web has no instance of another version that may get calls',
+    );
   });
 
   it('can run twice at once', async () => {
@@ -171,6 +206,32 @@ describe('a guard', () => {
     shop.versions['v2'] = { errors: 0.5 };
     await shop.net.elapse(35_000);
     expect(await shop.route()).toBe('v2=0 v1=60 v0=0');
+  });
+
+  it('keeps its reporters, and rolls back to the present route if the former one would serve nobody', async () => {
+    const shop = await Shop.start('v1', 'v2');
+    for (const line of ['v1=0 v2=100', 'v1=95 v2=5 --guard v2 --reporter token:shop', 'v1=90 v2=10 --guard v2'])
+      await shop.run(`route web ${line}`);
+    shop.versions['v2'] = { errors: 1 };
+    await shop.net.elapse(35_000);
+    expect(await shop.route()).toBe('v2=0 v1=100');
+    expect(await rollbacks(shop)).toMatchObject([{ guard: { reporters: ['token:shop'] } }]);
+  });
+
+  it('judges more services than fit into one response of a member, in every round', async () => {
+    const { client, cluster, net } = await usual();
+    const services = Array.from({ length: 260 }, (_, i) => `s${i}`);
+    const options = { route: { shares: [{ version: 'v2', percent: 5 }] }, guard: { version: 'v2' } };
+    await Promise.all(services.map((service) => client.setPolicy(service, options)));
+    const counts = { calls: 10, errors: 0, clientErrors: 0, totalUs: 0, slowestUs: 0 };
+    const digests = services.flatMap((name) =>
+      ['v1', 'v2'].map((version) => ({ target: `default/${name}`, version, ...counts })),
+    );
+    await cluster.services
+      .get('a')
+      ?.traffic.reportCalls({ name: '', intervalMs: 5_000, digests }, { actor: 'a', origin: 'a:1' });
+    await net.elapse(5_200);
+    expect(await client.getRollout('s259')).toMatchObject({ progress: { stepCalls: 10 } });
   });
 
   it('waits with a rollback until another version can take the calls', async () => {

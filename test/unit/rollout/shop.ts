@@ -11,6 +11,8 @@ interface Behaviour {
   readonly errors?: number;
   readonly rejected?: number;
   readonly ms?: number;
+  /** Callers avoid the instance, and give it only this many calls. */
+  readonly calls?: number;
 }
 
 /** Three members on virtual time, and a caller of `web` that obeys the shares and reports 500 calls every 5 s. */
@@ -18,6 +20,7 @@ export class Shop {
   readonly net: VirtualNetwork;
   readonly cluster: VirtualCluster;
   readonly client: RollcallClient;
+  /** By version, or by the id of an instance. */
   readonly versions: Record<string, Behaviour> = {};
   calls = 500;
   reporter = 'token:shop';
@@ -79,8 +82,13 @@ export class Shop {
       await this.net.elapse(5_000);
       const { endpoints = [] } = (await this.client.resolve('web').catch(() => undefined)) ?? {};
       const digests = endpoints.flatMap(({ id, priority, share, version }): CallDigest[] => {
-        const { errors: errorRate = 0, ms = 10, rejected = 0 } = this.versions[version] ?? {};
-        const calls = priority === 0 ? Math.round((this.calls * share) / 1e6) : 0;
+        const {
+          calls: own,
+          errors: errorRate = 0,
+          ms = 10,
+          rejected = 0,
+        } = this.versions[id] ?? this.versions[version] ?? {};
+        const calls = priority === 0 ? (own ?? Math.round((this.calls * share) / 1e6)) : 0;
         const [errors, clientErrors] = [Math.round(calls * errorRate), Math.round(calls * rejected)];
         const tally = {
           calls,

@@ -117,9 +117,9 @@ export class Comparison {
   /**
    * Returns whether both sides had calls to compare.
    *
-   * @param forcedRetries How many attempts at the canary each error of the others may have caused.
+   * @param forcedRetries How many of the canary's errors in an interval the others' errors may have caused.
    */
-  add(interval: Interval, forcedRetries: number): boolean {
+  add(interval: Interval, forcedRetries: (compared: Interval) => number): boolean {
     const before = this.#pending.ageMs < intervalMsMax ? this.#pending : undefined;
     const canary = addSides(before?.canary ?? noSide, interval.canary);
     const others = addSides(before?.others ?? noSide, interval.others);
@@ -128,18 +128,18 @@ export class Comparison {
     this.#pending = { canary, others, ms, ageMs: (before?.ageMs ?? 0) + interval.ms };
     if (canary.calls === 0 || others.calls === 0) return false;
     this.#pending = { canary: noSide, others: noSide, ms: 0, ageMs: 0 };
-    this.#compare({ canary, others, ms }, forcedRetries);
+    this.#compare({ canary, others, ms }, forcedRetries({ canary, others, ms }));
     return true;
   }
 
   #compare(interval: Interval, forcedRetries: number): void {
     this.#learnUsual(interval.others.latency);
-    const [canary, others] = [this.#counted(interval.canary), this.#counted(interval.others)];
+    const [canary, others] = [this.counted(interval.canary), this.counted(interval.others)];
     this.isOutage = 2 * others.errors > others.calls;
     // Leaving such intervals out would drop only the others' bad moments, so they may still speak for the canary.
     const gainMax = this.isOutage ? 0 : scores.gainMax;
     const addErrors = (test: RatioTest, errors: number): void => {
-      const excused = Math.min(errors, forcedRetries * others.errors);
+      const excused = Math.min(errors, forcedRetries);
       const own = { events: errors - excused, calls: canary.calls - excused };
       test.add(own, { events: others.errors, calls: others.calls }, gainMax);
     };
@@ -170,7 +170,7 @@ export class Comparison {
     this.slowUs = highUs === undefined ? 0 : Math.max(slow.factor * highUs, highUs + slow.marginUs);
   }
 
-  #counted({ calls, clientErrors, errors, latency }: Side): ComparedCalls {
+  counted({ calls, clientErrors, errors, latency }: Side): ComparedCalls {
     const { counts, first } = this.slowUs === 0 ? noLatency : latency;
     const slowCalls = timedCalls({ first, counts: counts.slice(Math.max(0, bucketOf(this.slowUs) + 1 - first)) });
     return { calls, errors, clientErrors, timedCalls: timedCalls({ first, counts }), slowCalls };

@@ -15,6 +15,7 @@ import { guardLimits } from '../../../domain/routing/guarded-route.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { CallDigest, InstanceTally } from '../traffic/map-types.ts';
 import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
+import { addInstances, allFailed, badInstanceLimits } from './bad-instances.ts';
 import { addSides, noSide, type Side } from './comparison.ts';
 
 /** The calls to a guarded service that have not been compared yet. */
@@ -25,14 +26,22 @@ export interface ServiceCalls {
   readonly canary: Side;
   readonly others: Side;
   readonly reporters: readonly string[];
+  readonly instances: readonly wire.GuardedInstance[];
 }
 
-/** Of one response, which then has less than 1 MiB. The others come first in the next one. */
-const servicesMax = 250;
+/** Of one response, which then has less than 1 MiB. The leader then requests the others. */
+const servicesMax = 80;
 /** Keeps the sums of all members exact. */
 const callsMax = 2 ** 40;
+/** Enough for all policies and their reserve. */
+const pagesMax = 25;
 
-const max = { services: servicesMax, reporters: guardLimits.reportersMax, counts: latencyBuckets };
+const max = {
+  services: servicesMax,
+  reporters: guardLimits.reportersMax,
+  counts: latencyBuckets,
+  instances: badInstanceLimits.instancesMax,
+};
 const messages: PeerQuery<wire.GuardedCallsRequest, wire.GuardedCallsResponse> = {
   query: peerMessage('guarded calls request', {
     write: wire.writeGuardedCallsRequest,
@@ -69,7 +78,8 @@ export class GuardedCalls {
       if (guard?.state !== 'watching' || (guard.reporters.length > 0 && !guard.reporters.includes(identity))) continue;
       // A version that was rolled back is no measure.
       if (shares.some((share) => share.version === version && share.percent === 0)) continue;
-      const side = sideOf(digest, state, { namespace, service });
+      const isWarming = warmingIn(state, { namespace, service });
+      const side = sideOf(digest, isWarming);
       const { startTimeMs } = guard;
       const [canary, others] = version === guard.version ? [side, noSide] : [noSide, side];
       const known = this.#services.get(target);
@@ -79,6 +89,7 @@ export class GuardedCalls {
         canary,
         others,
         reporters: canary.calls > 0 ? [identity] : [],
+        instances: version === guard.version ? instancesOf(digest, isWarming) : [],
       });
       if (sum.canary.calls + sum.others.calls <= callsMax) this.#services.set(target, sum);
     }
@@ -86,14 +97,17 @@ export class GuardedCalls {
 
   /** Takes the calls from all members that respond. */
   async takeAll(): Promise<ServiceCalls[]> {
-    const responses = await requestAll(this.#replica, 'guarded-calls', messages, {});
+    const taken: wire.GuardedServiceCalls[] = [];
+    for (let page = 0, hasMore = true; hasMore && page < pagesMax; page++) {
+      const responses = await requestAll(this.#replica, 'guarded-calls', messages, {});
+      taken.push(...responses.flatMap(({ response }) => response?.services ?? []));
+      hasMore = responses.some(({ response }) => response?.services.length === servicesMax);
+    }
     const sideIn = (side: wire.GuardedSide | undefined): Side => ({
       ...(side ?? noSide),
       latency: side?.latency ?? noLatency,
     });
-    return responses
-      .flatMap(({ response }) => response?.services ?? [])
-      .map((each) => ({ ...each, canary: sideIn(each.canary), others: sideIn(each.others) }));
+    return taken.map((each) => ({ ...each, canary: sideIn(each.canary), others: sideIn(each.others) }));
   }
 }
 
@@ -104,6 +118,7 @@ export function addCalls(known: ServiceCalls | undefined, more: ServiceCalls): S
     canary: addSides(known.canary, more.canary),
     others: addSides(known.others, more.others),
     reporters: addReporters(known.reporters, more.reporters),
+    instances: addInstances(known.instances, more.instances),
   };
 }
 
@@ -111,17 +126,37 @@ export function addReporters(known: readonly string[], more: readonly string[]):
   return [...new Set([...known, ...more])].slice(0, guardLimits.reportersMax);
 }
 
-/** Leaves out the calls to other clusters, and those that found no instance. */
-function sideOf(digest: CallDigest, state: Registry, name: ServiceName): Side {
-  const { instances = [], latency = noLatency, version } = digest;
-  const sum = (includes: (instance: InstanceTally) => boolean): CallTally =>
-    instances.filter(includes).reduce<CallTally>(mergeTallies, noTally);
-  const isRemote = ({ id }: InstanceTally): boolean => id.includes('/');
+type InstanceTest = (instance: InstanceTally) => boolean;
+
+const isRemote: InstanceTest = ({ id }) => id.includes('/');
+
+function warmingIn(state: Registry, name: ServiceName): InstanceTest {
   const hasWarmUp = warmUpMsOf(state.table(policyTableName), name) > 0;
-  const warming = sum(({ id }) => {
+  return ({ id }) => {
     const view = hasWarmUp ? state.view(name.namespace, name.service, id) : undefined;
     return view !== undefined && warmUpMarkOf(view) !== undefined;
-  });
+  };
+}
+
+function instancesOf({ instances = [] }: CallDigest, isWarming: InstanceTest): wire.GuardedInstance[] {
+  const quickestOf = (each: InstanceTally): number => {
+    const { counts, first } = each.latency;
+    if (each.errors === each.calls) return allFailed;
+    return isWarming(each) || !counts.some(Boolean) ? 0 : first + counts.findIndex(Boolean);
+  };
+  const local = instances.filter((each) => !isRemote(each));
+  return addInstances(
+    local.map((each) => ({ id: each.id, calls: each.calls, quickest: quickestOf(each) })),
+    [],
+  );
+}
+
+/** Leaves out the calls to other clusters, and those that found no instance. */
+function sideOf(digest: CallDigest, isWarming: InstanceTest): Side {
+  const { instances = [], latency = noLatency, version } = digest;
+  const sum = (includes: InstanceTest): CallTally =>
+    instances.filter(includes).reduce<CallTally>(mergeTallies, noTally);
+  const warming = sum(isWarming);
   // Without a version, only an id shows that a call has reached an instance.
   const local = version === '' ? sum((each) => !isRemote(each)) : without({ ...digest, latency }, sum(isRemote));
   const { calls, errors } = local;

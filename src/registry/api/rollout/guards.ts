@@ -3,6 +3,11 @@ import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
+import {
+  isCallable as isCallableView,
+  specOf,
+  versionAndZoneOf,
+} from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import {
   encodePolicyCommand,
@@ -13,12 +18,21 @@ import {
   type RoutePolicy,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { RollcallError } from '../../../domain/errors.ts';
-import { type Guard, guardLimits, stepRoute } from '../../../domain/routing/guarded-route.ts';
+import { isCallable } from '../../../domain/routing/callable-set.ts';
+import {
+  formerRoute,
+  type Guard,
+  guardLimits,
+  servesAny,
+  stepRoute,
+  type VersionShare,
+} from '../../../domain/routing/guarded-route.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RolloutProgress } from '../../../gen/responses.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import type { ServiceSet } from '../traffic/service-sets.ts';
 import type { ServiceView } from '../traffic/service-view.ts';
+import { BadInstances } from './bad-instances.ts';
 import { Comparison, noCalls, noSide } from './comparison.ts';
 import { addCalls, addReporters, type GuardedCalls, type ServiceCalls } from './guarded-calls.ts';
 import { type Capacity, capacityOf, forcedRetries, verdictOf } from './verdict.ts';
@@ -34,6 +48,7 @@ interface Watched {
   readonly record: PolicyRecord<RoutePolicy>;
   readonly guard: Guard;
   readonly comparison: Comparison;
+  readonly badInstances: BadInstances;
   reporters: readonly string[];
   /** Rounds since the last comparison. */
   quietRounds: number;
@@ -92,10 +107,17 @@ export class Guards {
   findings(record: PolicyRecord<RoutePolicy>): RolloutProgress | undefined {
     const watched = this.#watch(record);
     if (watched === undefined) return undefined;
-    const { comparison, guard, quietRounds, reporters } = watched;
+    const { badInstances, comparison, guard, quietRounds, reporters } = watched;
+    const badInstance = badInstances.worst((id) => {
+      const view = this.#options.replica.state.view(record.namespace, record.service, id);
+      return view !== undefined && isCallableView(view) && versionAndZoneOf(specOf(view)).version === guard.version;
+    });
     const { canary, others, revealedRate, slowUs, step } = comparison;
     return {
-      ...verdictOf(comparison, guard, this.#capacity(record, guard), quietRounds >= quietRoundsMax),
+      ...verdictOf(comparison, guard, this.#capacity(record, guard), {
+        badInstance,
+        isQuiet: quietRounds >= quietRoundsMax,
+      }),
       stepMs: Math.round(step.ms),
       stepCalls: step.calls,
       canary,
@@ -106,8 +128,9 @@ export class Guards {
     };
   }
 
-  hasInstances(name: ServiceName, version: string): boolean {
-    return this.#setOf(name).registered.some((each) => each.version === version);
+  /** The versions that have instances. */
+  versionsOf(name: ServiceName): string[] {
+    return [...new Set(this.#setOf(name).registered.map(({ version }) => version))];
   }
 
   leaderTask(context: LeaderTaskContext): LeaderTask {
@@ -138,7 +161,14 @@ export class Guards {
     const isSame = known?.guard.startTimeMs === guard.startTimeMs && known.guard.version === guard.version;
     const watched = isSame
       ? { ...known, record, guard }
-      : { record, guard, comparison: new Comparison(), reporters: [], quietRounds: 0 };
+      : {
+          record,
+          guard,
+          comparison: new Comparison(),
+          badInstances: new BadInstances(),
+          reporters: [],
+          quietRounds: 0,
+        };
     watched.comparison.nextStep();
     this.#watched.set(serviceTarget(record), watched);
     return watched;
@@ -174,7 +204,7 @@ export class Guards {
       const { namespace, revision, service } = record;
       const policy: RoutePolicy = {
         ...record.policy,
-        shares: stepRoute(guard.former, guard.version, 0),
+        shares: this.#rolledBack(record, guard),
         guard: { ...guard, state: 'rolled-back', evidence: `${evidence}; reported by ${reporters.join(', ')}` },
       };
       // The condition makes a change by hand win, and a second leader's rollback void.
@@ -184,15 +214,23 @@ export class Guards {
     }
   }
 
+  /** The former route, unless none of its versions is left to take the calls. */
+  #rolledBack(record: PolicyRecord<RoutePolicy>, { former, version }: Guard): VersionShare[] {
+    const others = this.#setOf(record).instances.filter((each) => each.version !== version && isCallable(each));
+    const isServed = servesAny(former, [...new Set(others.map((each) => each.version))]);
+    return stepRoute(isServed ? former : formerRoute({ shares: record.policy.shares }, version), version, 0);
+  }
+
   /** Returns the reason for a rollback, if there is one. */
   #judge(watched: Watched, calls: ServiceCalls | undefined): string | undefined {
     const { comparison, guard, record } = watched;
-    const { canary = noSide, others = noSide, reporters = [] } = calls ?? {};
+    const { canary = noSide, instances = [], others = noSide, reporters = [] } = calls ?? {};
     const capacity = this.#capacity(record, guard);
-    const isCompared = comparison.add({ canary, others, ms: roundMs }, forcedRetries(capacity));
+    const isCompared = comparison.add({ canary, others, ms: roundMs }, (counted) => forcedRetries(capacity, counted));
+    watched.badInstances.add(instances, comparison.counted(others), comparison.slowUs);
     watched.quietRounds = isCompared ? 0 : watched.quietRounds + 1;
     watched.reporters = addReporters(watched.reporters, reporters);
-    const { detail, verdict } = verdictOf(comparison, guard, capacity, false);
+    const { detail, verdict } = verdictOf(comparison, guard, capacity);
     return verdict === 'failing' && capacity.others > 0 ? detail : undefined;
   }
 }

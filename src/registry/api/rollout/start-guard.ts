@@ -8,6 +8,7 @@ import {
   formerRoute,
   type Guard,
   percentOf,
+  servesAny,
   stepRoute,
   type VersionShare,
 } from '../../../domain/routing/guarded-route.ts';
@@ -17,7 +18,8 @@ export type GuardRequest = Omit<Guard, 'evidence' | 'former' | 'startTimeMs' | '
 
 interface Context {
   readonly present: PolicyRecord<RoutePolicy> | undefined;
-  readonly hasInstances: (version: string) => boolean;
+  /** Those that have instances. */
+  readonly versions: readonly string[];
   /** Unix ms. */
   readonly nowMs: number;
 }
@@ -28,10 +30,11 @@ export function withGuard(route: RoutePolicy, request: GuardRequest, context: Co
   const { nowMs, present } = context;
   const before = present?.policy.guard;
   const continued = before?.state === 'watching' && before.version === version ? before : undefined;
-  const former = continued?.former ?? fitting(formerRoute(present?.policy, version), context);
+  const former = continued?.former ?? fitting(startingRoute(version, context), context);
   const percent = percentOf(route.shares, version);
   const guard: Guard = {
     ...request,
+    reporters: request.reporters.length === 0 && continued ? continued.reporters : request.reporters,
     state: percent === 100 ? 'promoted' : 'watching',
     former,
     // It also tells a guard from its predecessor, whatever the clocks say.
@@ -41,11 +44,18 @@ export function withGuard(route: RoutePolicy, request: GuardRequest, context: Co
   return { ...route, guard, shares: steps.length === 0 ? route.shares : stepRoute(former, version, percent) };
 }
 
+/** A route may have outlived its versions. Scaled as it is, it would leave all calls to the canary. */
+function startingRoute(canary: string, { present, versions }: Context): VersionShare[] {
+  const former = formerRoute(present?.policy, canary);
+  const others = versions.filter((version) => version !== canary);
+  return others.length === 0 || servesAny(former, others) ? former : former.filter(({ percent }) => percent === 0);
+}
+
 /** Each rollback adds a zero. The oldest ones make way for the new version, once they exclude no instance. */
-function fitting(former: VersionShare[], { hasInstances }: Context): VersionShare[] {
+function fitting(former: VersionShare[], { versions }: Context): VersionShare[] {
   if (former.length < policyTableLimits.sharesMax) return former;
   const isWhole = former.reduce((sum, { percent }) => sum + percent, 0) === 100;
-  const unused = former.findLast(({ percent, version }) => percent === 0 && (isWhole || !hasInstances(version)));
+  const unused = former.findLast(({ percent, version }) => percent === 0 && (isWhole || !versions.includes(version)));
   if (unused !== undefined) return former.filter((share) => share !== unused);
   const problem = `needs a place in the present route, which names ${former.length} other versions`;
   throw invalidField('route.guard.version', `${problem}; first set a route with fewer`);

@@ -4,7 +4,7 @@ import { counted } from '../../../base/text/quantities.ts';
 import { type CallableSet, type Choosable, isCallable } from '../../../domain/routing/callable-set.ts';
 import type { Guard } from '../../../domain/routing/guarded-route.ts';
 import type { ComparedCalls, RolloutProgress } from '../../../gen/responses.ts';
-import type { Comparison, Symptom } from './comparison.ts';
+import type { Comparison, Interval, Symptom } from './comparison.ts';
 
 export type Verdict = Pick<RolloutProgress, 'detail' | 'verdict'>;
 
@@ -13,31 +13,49 @@ export interface Capacity {
   readonly canary: number;
   readonly warming: number;
   readonly others: number;
+  /** The canary's part of the calls, from 0 to 1. */
+  readonly share: number;
 }
 
 /** The attempts of one call, as in the libraries and the gateway. */
 const attemptsMax = 3;
 
-export function capacityOf({ instances }: CallableSet<Choosable>, version: string): Capacity {
+export function capacityOf({ instances, parts }: CallableSet<Choosable>, version: string): Capacity {
   const callable = instances.filter(isCallable);
   const own = callable.filter((each) => each.version === version);
   return {
     canary: own.length,
     warming: own.filter(({ warmUpPercent }) => warmUpPercent !== undefined).length,
     others: callable.filter((each) => each.version !== version && each.route?.percent !== 0).length,
+    share: parts.find((part) => part.version === version)?.share ?? 0,
   };
 }
 
 /**
  * A call that has failed at all other instances is retried at the canary, whatever its share. If the request itself is
- * at fault, the canary would then seem to fail far more often.
+ * at fault, the canary would then seem to fail far more often. Returns how many of its calls may be such retries. They
+ * come on top of its share, which tells them from errors that nobody retries.
  */
-export function forcedRetries({ canary, others }: Capacity): number {
-  return Math.min(canary, Math.max(0, attemptsMax - others)) / Math.max(1, others);
+export function forcedRetries(capacity: Capacity, { canary, others }: Interval): number {
+  const perError = Math.min(capacity.canary, Math.max(0, attemptsMax - capacity.others)) / Math.max(1, capacity.others);
+  const due = capacity.share < 1 ? (others.calls * capacity.share) / (1 - capacity.share) : 0;
+  const surplus = canary.calls - due + 2 * Math.sqrt(due);
+  return Math.max(0, Math.min(perError * others.errors, surplus));
 }
 
-/** @param isQuiet There were no calls to compare lately. */
-export function verdictOf(comparison: Comparison, guard: Guard, capacity: Capacity, isQuiet: boolean): Verdict {
+export interface Circumstances {
+  /** There were no calls to compare lately. */
+  readonly isQuiet?: boolean;
+  /** What is wrong with a single instance. */
+  readonly badInstance?: string | undefined;
+}
+
+export function verdictOf(
+  comparison: Comparison,
+  guard: Guard,
+  capacity: Capacity,
+  { badInstance, isQuiet = false }: Circumstances = {},
+): Verdict {
   const failing = comparison.worst('failing', ['errors', 'slowCalls']);
   if (failing !== undefined) return { verdict: 'failing', detail: symptomText(comparison, failing) };
   if (comparison.worst('failing', ['clientErrors']) !== undefined)
@@ -45,6 +63,8 @@ export function verdictOf(comparison: Comparison, guard: Guard, capacity: Capaci
   if (capacity.canary === 0) return { verdict: 'undecided', detail: 'the version has no callable instance' };
   const suspect = comparison.worst('suspect', ['errors', 'slowCalls', 'clientErrors']);
   if (suspect !== undefined) return { verdict: 'suspect', detail: symptomText(comparison, suspect) };
+  // That may be the fault of its machine, so it causes no rollback.
+  if (badInstance !== undefined) return { verdict: 'suspect', detail: badInstance };
   const [ms, calls] = [guard.stepTimeMs - comparison.step.ms, guard.minCalls - comparison.step.calls];
   if (ms <= 0 && calls <= 0) return { verdict: 'passed', detail: 'it is no worse than the other versions' };
   const lacking = [ms > 0 && formatAge(Math.max(ms, 1_000)), calls > 0 && counted(calls, 'call')].filter(Boolean);

@@ -34,7 +34,7 @@ import type { Caller } from '../types.ts';
 interface PolicyParts {
   readonly access: Access;
   readonly replica: Replica;
-  readonly guards: Pick<Guards, 'hasInstances'>;
+  readonly guards: Pick<Guards, 'versionsOf'>;
   readonly clock: Clock;
 }
 
@@ -90,7 +90,6 @@ async function changeRouteIf(
 ): Promise<PolicyChange> {
   const { access, clock, guards, replica } = parts;
   const { guard, ifRevision, namespace, service } = request;
-  const hasInstances = (version: string): boolean => guards.hasInstances(request, version);
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     await replica.readBarrier();
     // The errors below reveal the present route.
@@ -98,7 +97,9 @@ async function changeRouteIf(
     const present = policyOf(replica.state.table(policyTableName), 'route', request);
     const revision = present?.revision ?? 0;
     if (ifRevision !== undefined && ifRevision !== revision) break;
-    const policy = guard ? withGuard(route, guard, { present, hasInstances, nowMs: clock.wallMs() }) : route;
+    const policy = guard
+      ? withGuard(route, guard, { present, versions: guards.versionsOf(request), nowMs: clock.wallMs() })
+      : route;
     const result = await write(parts, request, { kind: 'set-if', namespace, service, policy, revision }, caller);
     if (result.existed) return { existed: present !== undefined, revision: result.revision };
   }
