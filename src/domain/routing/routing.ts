@@ -182,13 +182,17 @@ function plannedFractions<Instance extends Choosable>(
 
 function withinSubset<Instance>(planned: Fractions<Instance>, chosen: readonly Instance[]): Fractions<Instance> {
   const fractions: Fractions<Instance> = new Map();
+  const own = chosen.flatMap((instance) => {
+    const found = planned.get(instance);
+    return found === undefined ? [] : { instance, priority: found.priority, weight: found.fraction };
+  });
   for (const priority of [priorities.called, priorities.otherZone]) {
-    const belongs = (each: Instance): boolean => planned.get(each)?.priority === priority;
-    const weighted = (each: Instance): { readonly weight: number } => ({ weight: planned.get(each)?.fraction ?? 0 });
-    const own = chosen.filter(belongs);
-    const weightOf = subsetWeights([...planned.keys()].filter(belongs).map(weighted), own.length);
-    const sum = own.reduce((total, each) => total + weightOf(weighted(each)), 0);
-    for (const each of own) fractions.set(each, { priority, fraction: weightOf(weighted(each)) / sum });
+    const all: { readonly weight: number }[] = [];
+    for (const each of planned.values()) if (each.priority === priority) all.push({ weight: each.fraction });
+    const side = own.filter((each) => each.priority === priority);
+    const weightOf = subsetWeights(all, side.length);
+    const sum = side.reduce((total, each) => total + weightOf(each), 0);
+    for (const each of side) fractions.set(each.instance, { priority, fraction: weightOf(each) / sum });
   }
   return fractions;
 }

@@ -2,7 +2,9 @@ import { must } from '../../../base/assert.ts';
 import type { ApplyTurn } from './apply-turn.ts';
 import { type Health, working } from '../codecs/condition-codec.ts';
 import { drainFor } from '../tables/drain-table.ts';
-import { routeMarkFor } from '../tables/policy-table.ts';
+import { routeMarkIn, sharesOf, warmUpMsOf } from '../tables/policy-table.ts';
+import type { ServiceName } from '../interfaces.ts';
+import { warmUpMarkFor } from './warm-up.ts';
 import type { ServiceArena } from '../collections/service-arena.ts';
 import type { CommandBody, CommandResult, InstanceName } from '../types.ts';
 import {
@@ -40,6 +42,7 @@ function applyJudge(turn: ApplyTurn, { term, verdicts }: Judge): CommandResult {
 function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): CommandResult {
   const { eventsPerRevisionMax, markedPerCommandMax } = turn.limits;
   const arena = turn.catalog.service(namespace, service);
+  const isMarkedCorrectly = markTest(turn, { namespace, service });
   const wrong: InstanceName[] = [];
   let seen = 0;
   let lastId = '';
@@ -47,7 +50,7 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
   for (const slot of arena?.slots(afterId) ?? []) {
     const name = { namespace, service, id: (arena as ServiceArena).idAt(slot) };
     const view = (arena as ServiceArena).viewAt(slot);
-    if (!isMarkedCorrectly(turn, name, view)) wrong.push(name);
+    if (!isMarkedCorrectly(name, view)) wrong.push(name);
     seen += 1;
     if (seen < markedPerCommandMax && wrong.length < eventsPerRevisionMax) continue;
     lastId = name.id;
@@ -62,17 +65,20 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
   return { kind: 'drain-marked', revision: turn.revision, changed: marked.length, lastId };
 }
 
-function isMarkedCorrectly(turn: ApplyTurn, name: InstanceName, view: Uint8Array): boolean {
-  const spec = specOf(view);
-  const condition = storedConditionOf(view);
-  const marked = warmUpMarkOf(view);
-  const meant = turn.warmUpOf(name, { spec, before: view, hasCondition: condition !== undefined });
-  return (
-    isSameMark(condition?.drain, drainFor(turn.drains, name, spec)) &&
-    isSameMark(storedRouteOf(view), routeMarkFor(turn.policies, name, spec)) &&
-    marked?.percent === meant?.percent &&
-    marked?.startMs === meant?.startMs
-  );
+/** Decodes the policies once, since a command tests thousands of instances. */
+function markTest(turn: ApplyTurn, service: ServiceName): (name: InstanceName, view: Uint8Array) => boolean {
+  const [shares, warmUpMs] = [sharesOf(turn.policies, service), warmUpMsOf(turn.policies, service)];
+  return (name, view) => {
+    const [spec, condition, marked] = [specOf(view), storedConditionOf(view), warmUpMarkOf(view)];
+    const instance = { spec, before: view, hasCondition: condition !== undefined };
+    const meant = warmUpMarkFor(instance, warmUpMs, turn.replicatedMs);
+    return (
+      isSameMark(condition?.drain, drainFor(turn.drains, name, spec)) &&
+      isSameMark(storedRouteOf(view), routeMarkIn(shares, spec)) &&
+      marked?.percent === meant?.percent &&
+      marked?.startMs === meant?.startMs
+    );
+  };
 }
 
 export function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | undefined): boolean {

@@ -27,10 +27,10 @@ import type {
   SessionChange,
   StateMachineLimits,
 } from '../types.ts';
-import { type InstanceMeta, metaOf, storedConditionOf, type WarmUpMark, writeView } from '../codecs/view-codec.ts';
+import { type InstanceMeta, metaOf, storedConditionOf, writeView } from '../codecs/view-codec.ts';
 import type { StoredTable } from '../tables/table-store.ts';
 import { MissingChanges } from './apply-missing.ts';
-import { type Arrival, type WarmingInstance, warmUpMarkFor } from './warm-up.ts';
+import { type Arrival, warmUpMarkFor } from './warm-up.ts';
 
 /** The counters that apply advances. */
 export interface Counters {
@@ -198,19 +198,14 @@ export class ApplyTurn {
     const condition = { failure, failingSinceMs, drain: drainFor(this.drains, name, spec) };
     const former = this.catalog.view(name);
     const hasCondition = failure !== 0 || condition.drain !== undefined;
-    const warmUp = this.warmUpOf(name, { spec, before: former, hasCondition, arrival });
+    const warmUpMs = warmUpMsOf(this.policies, name);
+    const warmUp = warmUpMarkFor({ spec, before: former, hasCondition, arrival }, warmUpMs, this.replicatedMs);
     writeView(writer, spec, meta, condition, routeMarkFor(this.policies, name, spec), warmUp);
     const view = writer.peek();
     const { kept, before } = this.#history.put(this.revision, name, view, former, this.#cause);
     this.#events.push({ kind: 'put', revision: this.revision, name, view: kept, before });
     this.missing.put(name, kept);
     return this.catalog.put(name, view, kept, this.revision);
-  }
-
-  /** The warm-up mark that an instance should have now. */
-  warmUpOf(name: InstanceName, instance: WarmingInstance): WarmUpMark | undefined {
-    const durationMs = warmUpMsOf(this.policies, name);
-    return durationMs === 0 ? undefined : warmUpMarkFor(instance, durationMs, this.replicatedMs);
   }
 
   /** Replaces the spec at the open revision and keeps the incarnation. By default, a failure remains. */

@@ -7,7 +7,7 @@ const statusStarting = 1;
 /** What a session knows about the process behind a registration. `restored`: only its lease had ended. */
 export type Arrival = 'restored' | 'started';
 
-export interface WarmingInstance {
+interface WarmingInstance {
   readonly spec: Uint8Array;
   /** Its view before this change. */
   readonly before: Uint8Array | undefined;
@@ -19,9 +19,10 @@ export interface WarmingInstance {
 /**
  * The mark of an instance at a replicated time; undefined: it has its full share.
  *
- * @param durationMs Of the service's policy, above 0.
+ * @param durationMs Of the service's policy; 0: it has none.
  */
 export function warmUpMarkFor(instance: WarmingInstance, durationMs: number, nowMs: number): WarmUpMark | undefined {
+  if (durationMs === 0) return undefined;
   const { before, hasCondition, spec } = instance;
   const formerStartMs = isCold(instance) ? 0 : before && warmUpMarkOf(before)?.startMs;
   if (formerStartMs === undefined) return undefined;
@@ -56,5 +57,6 @@ function stepEndMs(startMs: number, at: number, durationMs: number): number {
 function isCold({ arrival, before, spec }: WarmingInstance): boolean {
   if (arrival === 'started' || statusOf(spec) === statusStarting) return true;
   if (before === undefined) return arrival !== 'restored';
-  return versionAndZoneOf(specOf(before)).version !== versionAndZoneOf(spec).version;
+  const former = specOf(before);
+  return Buffer.compare(former, spec) !== 0 && versionAndZoneOf(former).version !== versionAndZoneOf(spec).version;
 }

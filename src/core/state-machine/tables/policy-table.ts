@@ -271,8 +271,15 @@ export function routeBefore(table: TableHistory, name: ServiceName, revision: nu
 
 /** The instance's share of its service's route, as rollcall.v1.RouteMark. Undefined without a route. */
 export function routeMarkFor(table: TableReader, name: ServiceName, spec: Uint8Array): Uint8Array | undefined {
-  // Fast path: this runs for every registration.
-  const shares = table.count('route') === 0 ? undefined : policyOf(table, 'route', name)?.policy.shares;
+  return routeMarkIn(sharesOf(table, name), spec);
+}
+
+/** Of a service's route; undefined: it has none. Hot path: runs for every registration. */
+export function sharesOf(table: TableReader, name: ServiceName): readonly VersionShare[] | undefined {
+  return table.count('route') === 0 ? undefined : policyOf(table, 'route', name)?.policy.shares;
+}
+
+export function routeMarkIn(shares: readonly VersionShare[] | undefined, spec: Uint8Array): Uint8Array | undefined {
   if (shares === undefined) return undefined;
   const { version } = versionAndZoneOf(spec);
   const own = shares.find((share) => share.version === version);
