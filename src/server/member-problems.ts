@@ -51,7 +51,7 @@ export function problemMonitor(options: MemberProblemsOptions): ProblemMonitor {
       ...facts,
       findings: [
         ...statusFindings(status, tls?.validity(), nowMs),
-        ...facts.findings.filter((each) => !isOver(each, services)),
+        ...facts.findings.flatMap((each) => (each.kind === 'lookups-fail' ? failedLookups(each, services) : each)),
         ...rejections(),
         ...whileServing,
       ],
@@ -67,9 +67,17 @@ export function problemMonitor(options: MemberProblemsOptions): ProblemMonitor {
 }
 
 /** Failed lookups count for a minute, but those without a tag end with the outage. */
-function isOver({ kind, name, target }: Finding, { view }: MemberServices): boolean {
-  if (kind !== 'lookups-fail' || name !== target) return false;
-  return view.read({ endpoint: '', protocol: '', matcher: matchAll, ...namesOf(target) }).callable > 0;
+function failedLookups(found: Finding, { view }: MemberServices): Finding[] {
+  const { callable, registered } = view.read({
+    endpoint: '',
+    protocol: '',
+    matcher: matchAll,
+    ...namesOf(found.target),
+  });
+  if (callable > 0) return found.name === found.target ? [] : [found];
+  // If one were down, the service's own problem would take the place of this one.
+  const why = registered === 0 ? 'none is registered' : 'its instances are drained, in maintenance or not ready';
+  return [{ ...found, evidence: `${found.evidence}; ${why}` }];
 }
 
 function rejectionsOf({ clock, services }: MemberProblemsOptions): () => Iterable<Finding> {

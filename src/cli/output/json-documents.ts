@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { gaps, listedProblem, problemDocuments, serviceHealth } from './json-problems.ts';
+import { gaps, listedProblem, problemDocuments, serviceLists } from './json-problems.ts';
 import { callDocuments, recentStats } from './json-calls.ts';
 import { configDocuments } from './json-config.ts';
 import { historyDocuments } from './json-history.ts';
@@ -277,16 +277,7 @@ export const jsonDocuments = {
   'rollcall.services.v1': document('rollcall.services.v1', {
     namespace: text('as requested'),
     ...freshness,
-    services: list(
-      part('service', {
-        namespace: text('its namespace'),
-        service: text('its name'),
-        instances: count('how many are registered'),
-        modifyRevision: count('revision of the last change in it'),
-        ...serviceHealth,
-      }),
-      'by name',
-    ),
+    ...serviceLists,
   }),
   'rollcall.discover.v1': document('rollcall.discover.v1', {
     namespace: text('as requested'),

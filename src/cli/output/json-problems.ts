@@ -32,11 +32,28 @@ export const listedProblem = part('listed-problem', {
 
 export const gaps = list(z.string(), 'what the list of problems may lack');
 
-export const serviceHealth = {
+const serviceHealth = {
   health: z
     .enum(['healthy', 'unknown', ...severity.options])
     .describe('the severity of its worst problem; `unknown`: the list of problems has gaps'),
   problems: list(z.string(), 'the kinds of its open problems'),
+};
+
+export const serviceLists = {
+  services: list(
+    part('service', {
+      namespace: text('its namespace'),
+      service: text('its name'),
+      instances: count('how many are registered'),
+      modifyRevision: count('revision of the last change in it'),
+      ...serviceHealth,
+    }),
+    'by name',
+  ),
+  lost: list(
+    part('lost-service', { service: text('its name'), ...serviceHealth }),
+    'services without an instance that have a critical problem',
+  ),
 };
 
 export const problemDocuments = {

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import { downReasonKey } from '../../domain/instances/host.ts';
+import { hasSilentAgent, silentAgentText } from '../../domain/instances/registration-source.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
@@ -91,6 +92,7 @@ async function show(
     ...(facts.fallback === undefined ? [] : fallbackLines(facts.fallback).map(printable)),
     ...recentCallsLines(recent),
   ]);
+  if (instances.length === 0 && !hidesSummary) output.message(`see why they left: \`rollcall history ${service}\``);
 }
 
 function summaryOf(service: string, { degraded, expiry, instances }: Explained): string {
@@ -154,8 +156,9 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
   const { drain, failingSinceMs = 0, failure } = condition ?? {};
   const isCopy = originOf(instance.metadata) !== undefined;
   const what = moreChecks === undefined ? 'check fails' : 'one of its checks fails';
+  const said = `${isCopy ? 'its registry' : 'the instance'} says that it is ${status}`;
   const reasons = [
-    ...(status === 'up' ? [] : [`${isCopy ? 'its registry' : 'the instance'} says that it is ${status}`]),
+    ...(status === 'up' ? [] : [status === 'down' && hasSilentAgent(instance.consul) ? silentAgentText : said]),
     ...(status === 'down' ? [instance.metadata[downReasonKey] ?? []].flat() : []),
     ...(isPortless(instance) ? ['it has registered no port, so nobody calls it'] : []),
     ...(drain === undefined ? [] : [drainText(drain, nowMs)]),

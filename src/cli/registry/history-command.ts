@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Change } from '../../client/types.ts';
+import { isCrash } from '../../domain/instances/exit-reason.ts';
 import { stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
 import { type Column, wideText } from '../output/output.ts';
@@ -93,8 +94,8 @@ async function printTable(context: CliContext, service: string, history: RecentC
     output.message(`earlier ones: \`rollcall history${service && ` ${service}`} --before ${nextBeforeRevision}\``);
 }
 
-function whatOf({ cause, instance, kind }: Change): string {
-  if (kind === 'removed') return causeText(cause);
+function whatOf({ cause, instance, kind, reason }: Change): string {
+  if (kind === 'removed') return isCrash(reason) ? `${causeText(cause)}: ${reason}` : causeText(cause);
   const state = instance === undefined ? 'up' : stateText(instance);
   if (state === 'up' && instance?.warmUpPercent !== undefined) return `${kind}, warm-up ${instance.warmUpPercent}%`;
   return state === 'up' ? kind : `${kind}, ${state}`;

@@ -68,12 +68,13 @@ export function addServicesCommand(program: Command, io: CliIo): void {
             await tryProblems(client, context.timeoutMs),
           ] as const,
       );
-      await showServices(context, listed, problems);
+      await showServices(context, flags.prefix ?? '', listed, problems);
     });
 }
 
 async function showServices(
   { output, namespace }: CliContext,
+  prefix: string,
   listed: ServicesListed,
   problems: ProblemsListed | undefined,
 ): Promise<void> {
@@ -85,8 +86,15 @@ async function showServices(
     const own = affected.get(each.service);
     return { ...each, health: own?.severity ?? otherwise, problems: own?.kinds ?? [] } as const;
   });
+  // These stay out of the table, in which scripts expect only services that have instances.
+  const registered = new Set(services.map(({ service }) => service));
+  const lost = [...affected.values()]
+    .filter(
+      ({ service, severity }) => severity === 'critical' && service.startsWith(prefix) && !registered.has(service),
+    )
+    .map(({ kinds, service, severity }) => ({ service, health: severity, problems: kinds }));
   if (output.format === 'json') {
-    await output.json('rollcall.services.v1', { namespace, ...freshness(listed), services });
+    await output.json('rollcall.services.v1', { namespace, ...freshness(listed), services, lost });
     return;
   }
   const rows = services.map((each) => [
@@ -97,6 +105,8 @@ async function showServices(
   ]);
   await output.table(['SERVICE', 'INSTANCES', 'CHANGED AT REVISION', 'HEALTH'], rows);
   reportFreshness(output, counted(services.length, 'service'), listed);
+  for (const each of lost)
+    output.message(`${each.service} has no instance (${each.health}: ${each.problems.join(', ')})`);
 }
 
 export function addDiscoverCommand(program: Command, io: CliIo): void {

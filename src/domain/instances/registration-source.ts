@@ -18,9 +18,17 @@ interface ConsulFields {
   readonly warning?: unknown;
   readonly warningWeight?: unknown;
   readonly checks?: unknown;
+  readonly nodeStatus?: unknown;
 }
 
 const consulWeightMax = 65_535;
+
+export const silentAgentText = 'the agent of its node is silent';
+
+/** Whether the members have marked an instance as down because its Consul agent no longer reports. */
+export function hasSilentAgent(consul: string = ''): boolean {
+  return consul !== '' && parse(consul).nodeStatus === 'lost';
+}
 
 /** The routing fields that depend on how an instance was registered. */
 export function sourceFields(registration: Registration): Pick<Choosable, 'owner' | 'source' | 'weight'> {

@@ -71,11 +71,12 @@ function grouped(findings: readonly Finding[]): Problem[] {
   const rolledBack = new Set(
     findings.flatMap(({ kind, target, version }) => (kind === 'rollout-rolled-back' ? `${target} ${version}` : [])),
   );
-  const unexplained = findings.filter(({ kind, target, version }) =>
-    kind === 'lookups-fail'
-      ? !down.has(target)
-      : !(kind.startsWith('calls-') && rolledBack.has(`${target} ${version}`)),
-  );
+  const notFound = new Set(findings.flatMap(({ kind, name }) => (kind === 'lookups-fail' ? name : [])));
+  const unexplained = findings.filter(({ kind, target, version }) => {
+    if (kind === 'lookups-fail') return !down.has(target);
+    if (kind === 'service-drained') return !down.has(target) && !notFound.has(target);
+    return !(kind.startsWith('calls-') && rolledBack.has(`${target} ${version}`));
+  });
   return [...groupBy(unexplained, ({ kind }) => kind)].flatMap(([kind, own]) => {
     if (own[0].instance === '') {
       // Several members may report the same.

@@ -250,7 +250,11 @@ export class ProblemMonitor {
         ? [finding('figures-limited', { title: 'some instances or versions have no call figures' })]
         : []),
     ];
-    const all = this.#tracker.next(this.#list.findings, found, (open) => this.#isKnown(open, examined), nowMs);
+    // Only a leader can count the voters that respond.
+    const listed = this.#list.findings.map((each) =>
+      each.kind === 'silent' && !isWholeCluster ? { ...each, evidence: 'when a leader last asked it' } : each,
+    );
+    const all = this.#tracker.next(listed, found, (open) => this.#isKnown(open, examined), nowMs);
     const findings = mostImportant(all, problemLimits.findingsMax);
     const kept = new Set(findings);
     const dropped = all

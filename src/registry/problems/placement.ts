@@ -57,7 +57,7 @@ export function* withSuspects(
     };
     return own.map((each) => ({
       ...each,
-      suspectsHost: suspects(each, 'host'),
+      suspectsHost: each.suspectsHost || suspects(each, 'host'),
       suspectsVersion: suspects(each, 'version'),
       suspectsZone: suspects(each, 'zone'),
     }));

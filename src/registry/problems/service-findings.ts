@@ -14,6 +14,7 @@ import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-
 import { countMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
 import { policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { checkFailures, failureText } from '../../domain/instances/check-failures.ts';
+import { hasSilentAgent, silentAgentText } from '../../domain/instances/registration-source.ts';
 import type { CallTally } from '../../domain/latency.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { addTo, emptyTally, stateOf, type Tally } from '../api/registry/health-tally.ts';
@@ -173,6 +174,8 @@ function isWarmingUp(view: Uint8Array, nowMs: number): boolean {
 
 function failing(target: string, view: Uint8Array): Finding {
   const { failingSinceMs = 0, failure = 0 } = storedConditionOf(view) ?? {};
+  if (hasSilentAgent(stringIn(specOf(view), consulField)))
+    return finding('instances-down', { target, evidence: silentAgentText, suspectsHost: true, ...placeOf(view) });
   const evidence = failure === 0 ? 'reported as down' : `the check fails: ${failureText(checkFailures[failure - 1])}`;
   return finding('instances-down', { target, evidence, sinceMs: failingSinceMs, ...placeOf(view) });
 }

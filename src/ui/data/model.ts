@@ -3,7 +3,7 @@ import type { Choosable } from '../../domain/routing/callable-set.ts';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import type { HealthCounts, ServiceDetails } from '../../domain/instances/health-counts.ts';
 import { downReasonKey, hostKey, hostName } from '../../domain/instances/host.ts';
-import { sourceFields } from '../../domain/instances/registration-source.ts';
+import { hasSilentAgent, silentAgentText, sourceFields } from '../../domain/instances/registration-source.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { drainText } from '../../format/callable-text.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
@@ -224,10 +224,11 @@ export function reasonsOf({ condition = {}, spec = {} }: InstanceJson, nowMs: nu
   const status = wordOf(spec.status, 'INSTANCE_STATUS_');
   const failure = wordOf(condition.failure, 'CHECK_FAILURE_');
   const since = formatAge(Math.max(0, nowMs - Number(condition.failingSinceMs ?? 0)));
+  const reported = textOf(`reports that it is ${status}`, spec.metadata?.[downReasonKey] ?? '');
   return [
     ...(['', 'up'].includes(status)
       ? []
-      : [textOf(`reports that it is ${status}`, spec.metadata?.[downReasonKey] ?? '')]),
+      : [status === 'down' && hasSilentAgent(spec.consul) ? silentAgentText : reported]),
     ...(condition.drain === undefined ? [] : [drainText(drainOf(condition.drain), nowMs)]),
     ...(failure === '' ? [] : [`check fails for ${since}: ${failureOf(failure)}`]),
   ];

@@ -119,3 +119,15 @@ it('the next steps for a lost host and for other namespaces work as printed', as
   expect(await run('drain --host gone')).toMatchObject({ exitCode: 0 });
   await expect.poll(async () => (await client.problems()).lostHosts.map(({ host }) => host)).toEqual(['other']);
 });
+
+it('services, explain and history show a service whose only program has crashed', async () => {
+  const instance = { service: 'mail', id: 'm', endpoints };
+  await client.register({ instance, lifetime: { ttlMs: 60_000 } });
+  await client.deregister({ service: 'mail', id: 'm', reason: 'its command exited with 137' });
+  expect((await run('explain mail')).stderr).toContain('`rollcall history mail`');
+  expect((await run('history mail')).stdout).toContain('deregistered: its command exited with 137');
+  const listed = async () =>
+    expect((await run('services')).stderr).toContain('mail has no instance (critical: service-down)');
+  await vi.waitFor(listed, { timeout: 120_000, interval: 1_000 });
+  expect((await run('services --prefix web')).stderr).not.toContain('mail');
+});

@@ -28,6 +28,18 @@ it('problems outlast their leader, and those of a silent member stay open', asyn
   for (const member of 'abc') expect([open({ at: member }), list({ at: member }).gaps]).toEqual([[dbIsDown], []]);
 });
 
+it('counts no responding voters without a leader', async () => {
+  const { cluster, list, pass } = await monitoredCluster();
+  const at = cluster.firstLeader;
+  const silent = () => list({ at }).problems.find(({ kind }) => kind === 'silent')?.evidence;
+  cluster.isolate(cluster.follower);
+  await cluster.run(30_000);
+  expect(silent()).toBe('2 of 3 voters respond, and the cluster needs 2');
+  cluster.isolate(at);
+  await pass(30);
+  expect(silent()).toBe('when a leader last asked it');
+});
+
 it('lists a broken link between two followers', async () => {
   const { cluster, open, pass } = await monitoredCluster();
   const [from = '', to = ''] = Array.from('abc').filter((id) => id !== cluster.firstLeader);

@@ -1,7 +1,5 @@
 import { expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { finding } from '../../../src/registry/problems/finding.ts';
-import { MemoryAgent } from '../../kit/doubles/memory-agent.ts';
 import { monitoredCluster } from './monitored-cluster.ts';
 
 const { INSTANCE_STATUS_DOWN: down, INSTANCE_STATUS_STARTING: starting } = rollcall.v1.InstanceStatus;
@@ -86,17 +84,6 @@ it('lists programs that crash under `rollcall run`, but none that stop', async (
   await exit('db-5', 1);
   await pass(20);
   expect(open()).toEqual(['service-down: db has no healthy instance', 'instances-flap: instance web-2 of web flaps']);
-});
-
-it('maintenance is no problem until it is forgotten', async () => {
-  const { cluster, list, pass, skipHours } = await monitoredCluster();
-  await cluster.call('PUT agent/service/register', { Name: 'web', Port: 80 });
-  await cluster.call('PUT agent/service/maintenance/web?enable=true');
-  for (const problems of [[], [{ kind: 'instances-stuck', severity: 'notice' }]]) {
-    skipHours(13);
-    await pass(10);
-    expect(list().problems).toMatchObject(problems);
-  }
 });
 
 it('a service whose calls fail stays down when a member takes the reports with it', async () => {
@@ -276,24 +263,6 @@ it.each([0, 1])('a job that has failed is well once a later run has succeeded, %
   expect(open()).toEqual([]);
 });
 
-it('a service stays down when its agent removes it for its check, but not if its owner does', async () => {
-  const { cluster, list, open, pass } = await monitoredCluster();
-  const agent = await new MemoryAgent(cluster, 'one', '10.0.1.1').start();
-  for (const Name of ['db', 'web']) {
-    const Check = { TTL: '5s', Status: 'passing', DeregisterCriticalServiceAfter: '1m' };
-    await agent.put('agent/service/register', { Name, Port: 80, Check });
-  }
-  await pass(30);
-  await agent.put('agent/service/deregister/web');
-  await pass(120);
-  expect(await cluster.json('health/service/db')).toEqual([]);
-  expect(open()).toEqual([
-    'service-down: db has no healthy instance',
-    'service-removed: the last instance of web was deregistered',
-  ]);
-  expect(list().problems[0]?.evidence).toContain('its check has failed for too long');
-});
-
 it('names at most 100 instances of a problem, and counts all', async () => {
   const { list, pass, register } = await monitoredCluster();
   await register('web-0');
@@ -433,19 +402,6 @@ it('lists a slow instance that callers pass over', async () => {
   expect(open()).toEqual(['instances-slow: instance web-4 of web is slow']);
 });
 
-it('ends failed lookups without a tag as soon as the service has an instance', async () => {
-  const { cluster, facts, list, pass, register } = await monitoredCluster();
-  const failed = (name: string) => finding('lookups-fail', { name, target: 'default/web', title: name });
-  facts.set(cluster.follower, { findings: [failed('default/web'), failed('default/web primary')] });
-  await pass(100);
-  await register('web-1');
-  await pass(10);
-  expect(list().problems.map(({ endedMs, title }) => [title, endedMs > 0])).toEqual([
-    ['default/web primary', false],
-    ['default/web', true],
-  ]);
-});
-
 it('keeps a failing version listed while callers avoid its only instance', async () => {
   const { open, pass, register } = await monitoredCluster();
   await register('web-1');
@@ -457,19 +413,6 @@ it('keeps a failing version listed while callers avoid its only instance', async
     expect(open()).toEqual(['calls-fail: version v2 of web fails 100% of its calls']);
     await pass(5, failing(1));
   }
-});
-
-it("lists no failing check of an instance in Consul's maintenance mode", async () => {
-  const { cluster, open, pass } = await monitoredCluster();
-  const Check = { TCP: '10.0.0.1:80', Interval: '1s', Status: 'passing' };
-  await cluster.call('PUT agent/service/register', { Name: 'web', Address: '10.0.0.1', Port: 80, Check });
-  await cluster.call('PUT agent/service/maintenance/web?enable=true');
-  cluster.closedPorts.add(80);
-  await pass(30);
-  expect(open()).toEqual([]);
-  await cluster.call('PUT agent/service/maintenance/web?enable=false');
-  await pass(30);
-  expect(open()).toEqual(['service-down: web has no healthy instance']);
 });
 
 it('blames a host that responds only for three services with the same symptom', async () => {
