@@ -1,5 +1,5 @@
 // A fleet with rolling deployments, health checks and consumers on every interface. See `--help`.
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { must } from '../../src/base/assert.ts';
@@ -41,6 +41,8 @@ const part =
   new Map(Object.entries({ mix, lists, replicas, observed })).get(values.part) ??
   exitWithError(`--part is "${values.part}", expected mix, lists, replicas or observed`);
 if (values.against !== undefined && part !== observed) exitWithError('--against needs --part observed');
+if (values.against !== undefined && !existsSync(values.against))
+  exitWithError(`--against: ${values.against} does not exist`);
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-fleet-'));
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
 onInterruption(() => process.exit(1));
