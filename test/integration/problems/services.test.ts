@@ -248,7 +248,7 @@ it.each([
   expect(idle).toEqual(isListed ? ['instances-idle: version v2: instance web-4 of web completes no calls'] : []);
 });
 
-it.each([0, 1])('a job that has failed is well once a later run has succeeded, %i hours on', async (hours) => {
+it.each([0, 1])('a failed job is no problem once a run has succeeded %i hours later', async (hours) => {
   const { call, open, pass, register, skipHours } = await monitoredCluster();
   const run = async (id: string, code: number): Promise<void> => {
     await register(id, {}, 60_000);
