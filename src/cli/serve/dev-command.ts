@@ -46,7 +46,10 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
         'which is removed at the end; --data keeps it.',
     )
     .addOption(
-      new Option('--demo', 'also run a small shop with real calls, a bad canary, a dead host and versions to roll out').conflicts('data'),
+      new Option(
+        '--demo',
+        'also run a small shop with real calls, a bad canary, a dead host and versions to roll out',
+      ).conflicts('data'),
     )
     .option('--data <dir>', 'keep the data in this directory')
     .option(

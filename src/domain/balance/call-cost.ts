@@ -1,6 +1,6 @@
 // The rule that passes over a slow instance. All libraries test it with test/golden/slow-instance.json.
 
-export const costLimits = {
+const costLimits = {
   /** The first target is passed over if it costs more than `factor` times the second, plus `marginMs`. */
   factor: 3,
   marginMs: 20,

@@ -60,7 +60,11 @@ export function useDrains(): readonly ServiceDrain[] {
 }
 
 interface PolicyJson extends Names {
-  readonly route?: { readonly shares: Route['shares']; readonly reviewAfterMs: string; readonly guard?: GuardJson | null } | null;
+  readonly route?: {
+    readonly shares: Route['shares'];
+    readonly reviewAfterMs: string;
+    readonly guard?: GuardJson | null;
+  } | null;
   readonly failOpen?: { readonly mode: string } | null;
   readonly identity: string;
   readonly reason: string;
@@ -78,7 +82,11 @@ export function usePolicies(names?: Names): { readonly routes: readonly RoutePol
     const policy = { namespace, service, identity, reason, timeMs: Number(timeMs), revision: Number(revision) };
     if (!route) return [];
     const { guard, reviewAfterMs, shares } = route;
-    return { route: { shares, reviewAfterMs: Number(reviewAfterMs) }, ...(guard && { guard: guardOf(guard) }), ...policy };
+    return {
+      route: { shares, reviewAfterMs: Number(reviewAfterMs) },
+      ...(guard && { guard: guardOf(guard) }),
+      ...policy,
+    };
   });
   const modes = policies.map(({ failOpen, service }) => ({
     service,

@@ -51,6 +51,6 @@ it('fetch, gRPC channels and the gateway report their instances with latency and
     await expect(channel.hello()).rejects.toMatchObject({ code: fail });
   }
   await expect
-    .poll(() => rejected.mock.calls.map(([, id]) => id).sort())
+    .poll(() => rejected.mock.calls.map(([, id]) => String(id)).sort())
     .toEqual(['fetched-1', 'greeter-1', 'proxied-1']);
 });
