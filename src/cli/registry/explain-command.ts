@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import { downReasonKey } from '../../domain/instances/host.ts';
-import { hasSilentAgent, silentAgentText } from '../../domain/instances/registration-source.ts';
+import { statusCause } from '../../domain/instances/registration-source.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
@@ -158,7 +158,7 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
   const what = moreChecks === undefined ? 'check fails' : 'one of its checks fails';
   const said = `${isCopy ? 'its registry' : 'the instance'} says that it is ${status}`;
   const reasons = [
-    ...(status === 'up' ? [] : [status === 'down' && hasSilentAgent(instance.consul) ? silentAgentText : said]),
+    ...(status === 'up' ? [] : [statusCause(status, instance.consul) ?? said]),
     ...(status === 'down' ? [instance.metadata[downReasonKey] ?? []].flat() : []),
     ...(isPortless(instance) ? ['it has registered no port, so nobody calls it'] : []),
     ...(drain === undefined ? [] : [drainText(drain, nowMs)]),

@@ -19,15 +19,22 @@ interface ConsulFields {
   readonly warningWeight?: unknown;
   readonly checks?: unknown;
   readonly nodeStatus?: unknown;
+  readonly maintenance?: unknown;
+  readonly nodeMaintenance?: unknown;
 }
 
 const consulWeightMax = 65_535;
 
 export const silentAgentText = 'the agent of its node is silent';
 
-/** Whether the members have marked an instance as down because its Consul agent no longer reports. */
-export function hasSilentAgent(consul: string = ''): boolean {
-  return consul !== '' && parse(consul).nodeStatus === 'lost';
+/** Why the members have given an instance of Consul's API this status. Undefined: it has reported that itself. */
+export function statusCause(status: string, consul: string = ''): string | undefined {
+  if (consul === '') return undefined;
+  const { maintenance, nodeMaintenance, nodeStatus } = parse(consul);
+  if (status === 'down' && nodeStatus === 'lost') return silentAgentText;
+  const reason = maintenance ?? nodeMaintenance;
+  if (status !== 'draining' || typeof reason !== 'string') return undefined;
+  return `${maintenance === undefined ? 'its node' : 'it'} is in maintenance mode${reason && `: ${reason}`}`;
 }
 
 /** The routing fields that depend on how an instance was registered. */

@@ -262,7 +262,7 @@ const services = {
   'service-removed': notice(
     60,
     `The last instance of a service was deregistered ${recently}. It was persistent, or older than ${formatAge(t.longLivedMs)}.`,
-    'if that was a mistake, see `rollcall history SERVICE` and `rollcall undo --since 15m`',
+    'if that was a mistake, see `rollcall history SERVICE` and `rollcall undo SERVICE --since 15m`',
   ),
   'service-drained': notice(
     60,

@@ -99,7 +99,10 @@ export class PlainRoutes {
 
   async #invoke(call: PlainCall): Promise<PlainForward> {
     const fields = new FormFields(call.query, callNames);
-    const resolver = withCallable(await this.#select(call, fields), fields);
+    const resolver = await this.#select(call, fields);
+    // The call fails before the pick that would count it.
+    if (resolver.endpoints.length === 0) resolver.counted(0, true);
+    withCallable(resolver, fields);
     return { service: resolver.service, resolver, path: pathOf(fields) };
   }
 

@@ -134,7 +134,7 @@ function missesText({ versions }: ServiceTally): string {
   const own = versions.find(({ version }) => version === '');
   const { calls, errors } = own?.instances.reduce<Counts>(without, own) ?? noTally;
   return errors >= t.errors && errors === calls
-    ? `; ${errors} name no instance, so none matches the callers' filters, or gRPC cannot connect to any`
+    ? `; ${errors} name no instance: none matches the callers' filters, gRPC cannot connect to any, or the callers are too old to name it`
     : '';
 }
 

@@ -82,3 +82,6 @@ export function groupBy<Item>(
 export function medianOf(values: readonly number[]): number | undefined {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)];
 }
+
+/** The evidence of a service that has neither instances nor recent losses. */
+export const unregisteredText = 'none is registered';

@@ -5,7 +5,7 @@ import { isCrash } from '../../domain/instances/exit-reason.ts';
 import { descriptionOf, severities } from '../../domain/problems/kinds.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
-import { type Finding, groupBy, namesOf, shortName } from './finding.ts';
+import { type Finding, groupBy, namesOf, shortName, unregisteredText } from './finding.ts';
 
 type Group = readonly [Finding, ...Finding[]];
 type Cause = 'host' | 'service' | 'version' | 'zone';
@@ -157,7 +157,7 @@ function plainProblem(group: Group): Problem {
     id: [kind, namesMember ? member : '', target, version, name].filter(Boolean).join(' '),
     title,
     evidence: [evidence, where].filter(Boolean).join('; '),
-    next: group[0].suspectsVersion ? rollBack(group[0]) : nextStep(group[0]),
+    next: plainStep(group[0]),
   };
 }
 
@@ -221,6 +221,12 @@ function common(group: Group): Omit<Problem, 'evidence' | 'id' | 'next' | 'title
     endedMs: Math.max(...group.map(({ endedMs }) => endedMs)),
     recurrences: Math.max(...group.map(({ recurrences }) => recurrences)),
   };
+}
+
+function plainStep(of: Finding): string {
+  if (of.suspectsVersion) return rollBack(of);
+  if (of.kind !== 'service-down' || !of.evidence.startsWith(unregisteredText)) return nextStep(of);
+  return nextStep(of, 'see who calls it: `rollcall map SERVICE`; if the name is right, `rollcall history SERVICE`');
 }
 
 function rollBack(of: Finding): string {

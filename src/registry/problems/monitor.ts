@@ -61,6 +61,8 @@ const overdueMs = 60_000;
 /** More records of credentials than this are exchanged only once in `overdueMs`. */
 const fewUses = 200;
 
+const lostListGap = 'the list has begun again after a restart, and some problems have not lasted long enough yet';
+
 const comparedKinds = /^(?:silent|behind|clock-skew|member-restarts|membership-unfinished|even-voters|.*-differs?)$/;
 const eventKinds = /^(?:instances-flap|service-removed|mass-expiry)$/;
 
@@ -262,7 +264,7 @@ export class ProblemMonitor {
       .map(({ target }) => namesOf(target).namespace);
     return {
       findings,
-      gaps: gapsOf(examined, replica),
+      gaps: [...gapsOf(examined, replica), ...(this.#tracker.hasPending && this.#hasLostList ? [lostListGap] : [])],
       truncatedNamespaces: [...new Set([...dropped, ...(scanned?.truncated ?? [])])].slice(0, problemLimits.listedMax),
       members: vitalsOf(survey),
       trend: calls === undefined ? this.#list.trend : this.#trend(calls, findings, nowMs),
@@ -277,6 +279,13 @@ export class ProblemMonitor {
         accessRevision(replica.state.table(accessTableName), 'changed'),
       ),
     };
+  }
+
+  /** This member has just restarted, and no other had a list for it. */
+  get #hasLostList(): boolean {
+    const { clock, replica } = this.#options;
+    const { received, started } = this.#atMs;
+    return replica.status().boot > 1 && received === -Infinity && clock.monotonicMs() - started < overdueMs;
   }
 
   /** Whether this round would have found it, if it still held. */

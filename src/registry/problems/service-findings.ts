@@ -14,12 +14,13 @@ import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-
 import { countMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
 import { policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { checkFailures, failureText } from '../../domain/instances/check-failures.ts';
-import { hasSilentAgent, silentAgentText } from '../../domain/instances/registration-source.ts';
+import { failedCheckReason } from '../../domain/instances/exit-reason.ts';
+import { silentAgentText, statusCause } from '../../domain/instances/registration-source.ts';
 import type { CallTally } from '../../domain/latency.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { addTo, emptyTally, stateOf, type Tally } from '../api/registry/health-tally.ts';
 import { errorsText, failsTooOften } from './call-findings.ts';
-import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
+import { type Finding, finding, namesOf, problemLimits, shortName, unregisteredText } from './finding.ts';
 import { type Flaps, judgedStateOf, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
 
@@ -125,15 +126,17 @@ function* ofWhole(
   const crashed = lost.filter(({ crash }) => crash !== '').length;
   const expired = Math.max(lost.length - crashed, missing);
   const ofCalls = calls !== undefined && failsTooOften(calls) ? errorsText(calls) : undefined;
+  const removed = lost.filter(({ crash }) => crash === failedCheckReason).length;
   const counts = Object.entries({
     failing: down,
-    crashed,
+    crashed: crashed - removed,
+    removed,
     expired,
     drained,
-    'starting or stopping': registered - callable - down - drained,
+    'starting, stopping or in maintenance': registered - callable - down - drained,
   });
   const states = counts.flatMap(([what, count]) => (count > 0 ? `${count} ${what}` : [])).join(', ');
-  const evidence = [states || 'none is registered', down + crashed > 0 && reason, ofCalls].filter(Boolean).join('; ');
+  const evidence = [states || unregisteredText, down + crashed > 0 && reason, ofCalls].filter(Boolean).join('; ');
   if (expired >= 2 && expired > registered) {
     yield finding('mass-expiry', {
       lost: true,
@@ -174,7 +177,7 @@ function isWarmingUp(view: Uint8Array, nowMs: number): boolean {
 
 function failing(target: string, view: Uint8Array): Finding {
   const { failingSinceMs = 0, failure = 0 } = storedConditionOf(view) ?? {};
-  if (hasSilentAgent(stringIn(specOf(view), consulField)))
+  if (statusCause('down', stringIn(specOf(view), consulField)) === silentAgentText)
     return finding('instances-down', { target, evidence: silentAgentText, suspectsHost: true, ...placeOf(view) });
   const evidence = failure === 0 ? 'reported as down' : `the check fails: ${failureText(checkFailures[failure - 1])}`;
   return finding('instances-down', { target, evidence, sinceMs: failingSinceMs, ...placeOf(view) });

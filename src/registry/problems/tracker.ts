@@ -37,6 +37,11 @@ export class Tracker {
     return [...all.values()];
   }
 
+  /** Whether a finding has been seen that has not lasted long enough to be listed. */
+  get hasPending(): boolean {
+    return this.#pending.size > 0;
+  }
+
   /** Another member has taken over, so the sightings here have a gap. */
   reset(): void {
     this.#pending.clear();

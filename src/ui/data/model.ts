@@ -3,7 +3,7 @@ import type { Choosable } from '../../domain/routing/callable-set.ts';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import type { HealthCounts, ServiceDetails } from '../../domain/instances/health-counts.ts';
 import { downReasonKey, hostKey, hostName } from '../../domain/instances/host.ts';
-import { hasSilentAgent, silentAgentText, sourceFields } from '../../domain/instances/registration-source.ts';
+import { sourceFields, statusCause } from '../../domain/instances/registration-source.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { drainText } from '../../format/callable-text.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
@@ -226,9 +226,7 @@ export function reasonsOf({ condition = {}, spec = {} }: InstanceJson, nowMs: nu
   const since = formatAge(Math.max(0, nowMs - Number(condition.failingSinceMs ?? 0)));
   const reported = textOf(`reports that it is ${status}`, spec.metadata?.[downReasonKey] ?? '');
   return [
-    ...(['', 'up'].includes(status)
-      ? []
-      : [status === 'down' && hasSilentAgent(spec.consul) ? silentAgentText : reported]),
+    ...(['', 'up'].includes(status) ? [] : [statusCause(status, spec.consul) ?? reported]),
     ...(condition.drain === undefined ? [] : [drainText(drainOf(condition.drain), nowMs)]),
     ...(failure === '' ? [] : [`check fails for ${since}: ${failureOf(failure)}`]),
   ];

@@ -1,5 +1,8 @@
 // `problems`, `top`, `history` and `undo` against a whole member.
 import { Resolver } from 'node:dns/promises';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
@@ -130,4 +133,28 @@ it('services, explain and history show a service whose only program has crashed'
     expect((await run('services')).stderr).toContain('mail has no instance (critical: service-down)');
   await vi.waitFor(listed, { timeout: 120_000, interval: 1_000 });
   expect((await run('services --prefix web')).stderr).not.toContain('mail');
+});
+
+it("explain names Consul's maintenance mode, with its reason", async () => {
+  const { web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { web: string };
+  const put = (path: string, body = '') => fetch(`http://${web}/v1/agent/service/${path}`, { method: 'PUT', body });
+  await put('register', JSON.stringify({ Name: 'cache', Port: 80 }));
+  await put('maintenance/cache?enable=true&reason=upgrade');
+  expect((await run('explain cache')).stdout).toContain('it is in maintenance mode: upgrade');
+});
+
+it('the list does not call an outage healthy after all members have restarted', async () => {
+  const data = mkdtempSync(join(tmpdir(), 'rollcall-incident-'));
+  onTestFinished(() => rmSync(data, { recursive: true, force: true }));
+  const first = await startDev(0, '--data', data);
+  const own = new RollcallClient({ servers: first.address });
+  await own.register({
+    instance: { service: 'db', id: 'd', endpoints, status: 'down' },
+    lifetime: { persistent: true },
+  });
+  own.close();
+  await first.process.kill();
+  const second = await startDev(0, '--data', data);
+  onTestFinished(() => second.process.kill());
+  expect(await cli('problems', '--server', second.address)).toMatchObject({ exitCode: 1 });
 });

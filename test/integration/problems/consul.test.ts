@@ -30,7 +30,7 @@ it('a service stays down when its agent removes it for its check, but not if its
     'service-down: db has no healthy instance',
     'service-removed: the last instance of web was deregistered',
   ]);
-  expect(list().problems[0]?.evidence).toContain('its check has failed for too long');
+  expect(list().problems[0]?.evidence).toBe('1 removed; its check has failed for too long');
 });
 
 it('blames the host of a silent agent, even if its services run nowhere else', async () => {

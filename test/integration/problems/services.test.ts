@@ -24,6 +24,14 @@ it.each([
   expect(list()).toMatchObject({ problems: [], gaps: [] });
 });
 
+it('asks who calls a service that was never registered', async () => {
+  const { list, pass } = await monitoredCluster();
+  await pass(20, { '': { errors: 20, version: '' } });
+  expect(list().problems).toMatchObject([
+    { kind: 'service-down', next: expect.stringContaining('`rollcall map web`') },
+  ]);
+});
+
 it('lists failed calls to an instance that has left only if they go on', async () => {
   const { list, open, pass, register } = await monitoredCluster();
   await register('web-1 web-2 web-3');

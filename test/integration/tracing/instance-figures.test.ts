@@ -54,3 +54,16 @@ it('fetch, gRPC channels and the gateway report their instances with latency and
     .poll(() => rejected.mock.calls.map(([, id]) => String(id)).sort())
     .toEqual(['fetched-1', 'greeter-1', 'proxied-1']);
 });
+
+it('the gateway counts a call whose conditions match no instance as an error', async () => {
+  const { registry, stop, url } = await startGateway({ anonymous: true, services: { db: {} } });
+  const client = new RollcallClient({ servers: registry });
+  onTestFinished(() => (client.close(), stop()));
+  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
+  await client.register({ instance: { service: 'db', id: 'replica', endpoints }, lifetime: { persistent: true } });
+  const response = await fetch(`${url}/invoke?name=db&tag=primary`);
+  expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('in this way')]);
+  await expect
+    .poll(async () => (await client.callStats({ service: 'db' })).recent?.total, { timeout: 25_000 })
+    .toMatchObject({ calls: 1, errors: 1 });
+});

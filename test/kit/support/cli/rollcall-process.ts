@@ -78,8 +78,11 @@ export class RollcallProcess {
 export const devDocument = /^\{"schema":"rollcall\.dev\.v1".*\}\n/m;
 
 /** Starts `rollcall dev`, and returns it with its address. */
-export async function startDev(port = 0): Promise<{ readonly process: RollcallProcess; readonly address: string }> {
-  const dev = new RollcallProcess(['dev', '--port', String(port), '--output', 'json']);
+export async function startDev(
+  port = 0,
+  ...more: string[]
+): Promise<{ readonly process: RollcallProcess; readonly address: string }> {
+  const dev = new RollcallProcess(['dev', '--port', String(port), '--output', 'json', ...more]);
   try {
     await dev.says(devDocument);
   } catch (error) {
