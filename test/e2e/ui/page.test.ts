@@ -181,7 +181,7 @@ describe('the page', () => {
     await expectText('the version has no callable instance');
     await act(page, 'Roll back <b>v2…');
     await expectText('This ends the guard and any rollout of <b>v2.');
-    await expectText("rollcall route stepped '<b>v2=0' v1=100");
+    await expectText("rollcall route stepped v1=100 '<b>v2=0'");
     await act(page, 'Set the route');
     await page.getByRole('region', { name: 'Rollout' }).waitFor({ state: 'detached' });
   });
