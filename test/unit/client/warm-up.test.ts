@@ -36,7 +36,7 @@ it.each<[number, ResolverOptions, number]>([
   [60_000, {}, 50],
   [60_000, { policy: 'round-robin' }, 9],
 ])('with a warm-up of %i ms and %j, a new instance gets %i of 100 calls', async (warmUpMs, options, percent) => {
-  const { addresses } = await VirtualCluster.start(net);
+  const { addresses } = await VirtualCluster.start(net, ['a'], 1, { leaderTasks: true });
   const admin = net.client(addresses);
   const add = (id: string) =>
     admin.register({

@@ -29,7 +29,7 @@ export class Shop {
   static async start(...versions: string[]) {
     const net = new VirtualNetwork();
     onTestFinished(() => net.stop());
-    const shop = new Shop(net, await VirtualCluster.start(net, ['a', 'b', 'c']));
+    const shop = new Shop(net, await VirtualCluster.start(net, ['a', 'b', 'c'], 1, { leaderTasks: true }));
     for (const version of versions) await shop.add(version);
     void shop.#call();
     return shop;

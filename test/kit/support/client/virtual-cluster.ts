@@ -14,9 +14,18 @@ export class VirtualCluster {
   readonly #cluster: MemoryCluster;
   readonly #frontEnds = new Map<string, ServingProcess>();
 
-  /** Resolves when the cluster accepts every kind of write. Another seed gives it another cluster id. */
-  static async start(net: VirtualNetwork, ids: readonly string[] = ['a'], seed = 1): Promise<VirtualCluster> {
-    const cluster = new VirtualCluster(net, ids, seed);
+  /**
+   * Resolves when the cluster accepts every kind of write. Another seed gives it another cluster id.
+   *
+   * @param leaderTasks Runs guards, warm-ups and checks. No probe succeeds here, so missing instances are then dropped.
+   */
+  static async start(
+    net: VirtualNetwork,
+    ids: readonly string[] = ['a'],
+    seed = 1,
+    { leaderTasks = false } = {},
+  ): Promise<VirtualCluster> {
+    const cluster = new VirtualCluster(net, ids, seed, leaderTasks);
     await Promise.all(ids.map((id) => cluster.startMember(id)));
     const isUpgraded = (id: string): boolean =>
       cluster.#cluster
@@ -26,13 +35,13 @@ export class VirtualCluster {
     return cluster;
   }
 
-  private constructor(net: VirtualNetwork, ids: readonly string[], seed: number) {
+  private constructor(net: VirtualNetwork, ids: readonly string[], seed: number, hasTasks: boolean) {
     this.addresses = ids.map((id) => `${id}:2`);
     this.#net = net;
     this.#cluster = new MemoryCluster({
       ids,
       seed,
-      leaderTasks: (parts, id) => this.services.get(id)?.health.leaderTasks(parts) ?? [],
+      leaderTasks: (parts, id) => (hasTasks ? (this.services.get(id)?.health.leaderTasks(parts) ?? []) : []),
     });
     net.clock.setTimer(tickMs, () => this.#tick());
   }
