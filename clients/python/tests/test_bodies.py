@@ -50,7 +50,7 @@ def test_a_broken_body_is_one_error(client: Client, connect: Connect) -> None:
 def test_client_errors_never_include_errors(client: Client, connect: Connect) -> None:
     def take() -> list[tuple[int, int, int]]:
         report = report_of(("", "web", feed.take_counts()) for feed in client._core.engine().follower.feeds.values())
-        return [(each.calls, each.errors, each.client_errors) for each in report.digests]
+        return [(each.calls, each.errors, each.client_errors) for each in report.digests if each.calls > 0]
 
     send = connect()
     for status in (200, 400, 429, 499, 500):
