@@ -6,6 +6,7 @@ import { SystemClock } from '../base/system-clock.ts';
 import type { ClientOptions } from '../client/client-options.ts';
 import { localServers } from '../client/connection/addresses.ts';
 import type { ClientTls } from '../client/connection/client-tls.ts';
+import { grpcChannels } from '../client/connection/grpc-channel.ts';
 import { RollcallClient } from '../client/client.ts';
 import type { ClientError } from '../client/client-error.ts';
 import { chooseCluster, isOnCommandLine } from './access/chosen-cluster.ts';
@@ -211,7 +212,7 @@ export async function withClient<R>(
   context.checkCluster?.();
   const { login, tokenFile } = context;
   const usesLogin = login !== undefined && tokenFile === login.tokenLink;
-  const stopRenewing = usesLogin ? await keepRenewed(login, context.timeoutMs, context.output) : undefined;
+  const renewing = usesLogin ? await keepRenewed(login, context.timeoutMs, context.output) : undefined;
   const client = new RollcallClient({
     namespace: 'default',
     cacheDirectory: context.io.environment['ROLLCALL_CACHE'],
@@ -225,12 +226,13 @@ export async function withClient<R>(
     spread: isLongRunning,
     failFast: !isLongRunning,
     onRetry,
+    connect: renewing && grpcChannels(context, context.servers, renewing.isDue),
     ...context.io.runtime,
   });
   try {
     return await use(client);
   } finally {
-    stopRenewing?.();
+    renewing?.stop();
     client.close();
   }
 }

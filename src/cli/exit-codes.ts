@@ -161,6 +161,8 @@ function hintOf(error: ClientError, takesStale: boolean): string {
     return 'see docs/guides/secure-calls.md';
   if (reason === 'LOGIN_UNAVAILABLE')
     return 'try again later, or name other credentials: --certificate and --key, or --token-file';
+  // As `-A -o name` prints it.
+  if (error.field === 'service' && /"[a-z0-9.-]+\/[\w.-]+"/.test(error.message)) return 'name the namespace with -n';
   return hintByReason(reason, error, takesStale);
 }
 
@@ -242,5 +244,5 @@ function hintByReason(reason: CommonReason, error: ClientError, takesStale: bool
 function credentialHint({ message }: ClientError): string {
   if (/\blog in again\b/.test(message)) return 'run `rollcall login`';
   if (/\bexpired\b/.test(message)) return 'get a new token or certificate, and name its file if the path changes';
-  return 'name your files with --ca, --certificate and --key, or --token-file';
+  return 'name your files with --ca, --certificate and --key, or --token-file; or run `rollcall login`';
 }

@@ -207,6 +207,8 @@ function habitHint({ code, message }: CommanderError, words: readonly string[]):
   if (message.includes("unknown option '--all-namespaces'")) {
     return `name one namespace with -n; -A is for ${[...namespacedLists, ...spanningLists].join(', ')}`;
   }
+  if (/unknown option '(?:-w|--watch)'/.test(message)) return 'use `rollcall watch SERVICE`, or `rollcall top`';
+  if (message.includes("unknown option '--current'")) return 'leave it out: the current context is the default';
   return /argument '(?:jsonpath|go-template|custom-columns)/.test(message) ? 'pipe --output json into jq' : undefined;
 }
 

@@ -1152,6 +1152,7 @@ export function requestTables(max: CountsMax) {
     name: 'ListKeyNamespacesRequest',
     fields: {
       after_namespace: { number: 1, type: 'string' },
+      of_locks: { number: 2, type: 'bool' },
     },
   } as const;
 

@@ -26533,6 +26533,9 @@ export namespace rollcall {
             /** ListKeyNamespacesRequest afterNamespace. */
             afterNamespace: string;
 
+            /** ListKeyNamespacesRequest ofLocks. */
+            ofLocks: boolean;
+
             /**
              * Creates a new ListKeyNamespacesRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -26567,6 +26570,9 @@ export namespace rollcall {
 
                 /** ListKeyNamespacesRequest afterNamespace */
                 afterNamespace?: (string|null);
+
+                /** ListKeyNamespacesRequest ofLocks */
+                ofLocks?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -38129,6 +38129,7 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             ListKeyNamespacesRequest.prototype.afterNamespace = "";
+            ListKeyNamespacesRequest.prototype.ofLocks = false;
 
             ListKeyNamespacesRequest.create = function(properties) {
                 return new ListKeyNamespacesRequest(properties);
@@ -38143,6 +38144,8 @@ export const rollcall = $root.rollcall = (() => {
                     throw $Error("max depth exceeded");
                 if (message.afterNamespace != null && $Object.hasOwnProperty.call(message, "afterNamespace") && message.afterNamespace !== "")
                     writer.uint32(10).string(message.afterNamespace);
+                if (message.ofLocks != null && $Object.hasOwnProperty.call(message, "ofLocks") && message.ofLocks !== false)
+                    writer.uint32(16).bool(message.ofLocks);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -38183,6 +38186,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.afterNamespace = value;
                             else
                                 delete message.afterNamespace;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.ofLocks = value;
+                            else
+                                delete message.ofLocks;
                             continue;
                         }
                     }

@@ -25,6 +25,7 @@ import { AgentDrain } from './agent-drain.ts';
 import { Audit } from './audit.ts';
 import { enforceAdvice, mayLosePermissions } from './auth-config.ts';
 import { BackupDirectory } from './backup-directory.ts';
+import type { AutoJoinOptions } from '../core/replica/membership/joining.ts';
 import type { MemberConfig } from './config.ts';
 import { formatHostPort, type HostPort } from '../daemon/config/config-fields.ts';
 import { checkAccess } from './directory-owner.ts';
@@ -60,8 +61,8 @@ export interface RunOptions {
   readonly join?: JoinRun;
   /** If present, a member whose directory is lost joins its cluster again. */
   readonly rejoin?: JoinRun;
-  /** If present, an empty member joins a cluster that was restored on another initial member. */
-  readonly joinRestored?: JoinRun;
+  /** If present, an empty member joins a cluster that other initial members have without it. */
+  readonly autoJoin?: JoinRun & Pick<AutoJoinOptions, 'clusters'>;
 }
 
 /** Where a member listens. */
@@ -241,7 +242,7 @@ class MemberRun {
     this.#verifiers = await openVerifiers(config, this.#clock, warn, this.#facts);
     const { logger } = this.#log;
     const { slowMs } = config.log;
-    const { version, join, joinRestored, rejoin } = this.#options;
+    const { version, join, autoJoin, rejoin } = this.#options;
     const telemetry = { metrics: this.#metrics, logger, clock: this.#clock, slowMs, incidents: this.#facts.incidents };
     return Member.open({
       memberId: config.memberId,
@@ -249,7 +250,7 @@ class MemberRun {
       levels: supportedLevels,
       ...(join === undefined ? {} : { join: { request: join.request } }),
       ...(rejoin === undefined ? {} : { rejoin: { request: rejoin.request } }),
-      ...(joinRestored === undefined ? {} : { joinRestored: { request: joinRestored.request } }),
+      ...(autoJoin === undefined ? {} : { autoJoin }),
       clusterName: config.clusterName,
       remoteTokens: config.remoteTokens,
       dataDirectory: config.dataDirectory,

@@ -36,9 +36,9 @@ storage:
   # Empty: the default class.
   className: ""
 
-# The memory limit is the member's budget. A processor limit would delay heartbeats.
+# The memory limit is the member's budget, and Kubernetes requests as much. A processor limit would delay heartbeats.
 resources:
-  requests: { cpu: 500m, memory: 1Gi }
+  requests: { cpu: 500m }
   limits: { memory: 1Gi }
 
 # Further keys of member.yaml, such as { clusterName: eu, log: { level: debug } }: docs/reference/configuration.md.

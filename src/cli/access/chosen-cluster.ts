@@ -69,11 +69,24 @@ export function chooseCluster(command: Command, environment: Environment): Chose
     tls: tlsOver(login?.tls, options),
     tokenFile: isTokenInVariable ? undefined : (options.tokenFile ?? tokenOf(login, options)),
   };
-  if (current === defaultContext || login !== undefined || isOnCommandLine(command, 'server')) return chosen;
-  if (usesLogin) return { ...chosen, problem: unknownContext(environment, current, 'the current context') };
+  if (isOnCommandLine(command, 'server')) return chosen;
+  const hasOtherTarget = current !== defaultContext && login === undefined;
+  if (hasOtherTarget && usesLogin)
+    return { ...chosen, problem: unknownContext(environment, current, 'the current context') };
   // `run`, `watch` and `lock` set the variables on purpose.
-  const isChild = (environment['ROLLCALL_SERVICE'] ?? environment['ROLLCALL_LOCK']) !== undefined;
-  return isChild ? chosen : { ...chosen, note: overrideNote(command, environment) };
+  if ((environment['ROLLCALL_SERVICE'] ?? environment['ROLLCALL_LOCK']) !== undefined) return chosen;
+  const note = hasOtherTarget ? overrideNote(command, environment) : undefined;
+  return { ...chosen, note: note ?? unusedLoginNote(environment) };
+}
+
+/** Says which variables keep commands from the current company login: they may be those of an administrator. */
+export function unusedLoginNote(environment: Environment): string | undefined {
+  const names = ['ROLLCALL_SERVER', 'ROLLCALL_CERTIFICATE', 'ROLLCALL_TOKEN', 'ROLLCALL_TOKEN_FILE'];
+  const set = names.filter((name) => (environment[name] ?? '') !== '');
+  if (set.length === 0) return undefined;
+  const current = currentContext(environment);
+  if (!isCompanyLogin(readLogin(environment, current))) return undefined;
+  return `note: commands do not use your company login, because of ${set.join(', ')}; to use it, add --context ${current}`;
 }
 
 function namedCluster(command: Command, environment: Environment, login: StoredLogin): ChosenCluster {

@@ -8,7 +8,7 @@ import { type CliIo, outputOf, silentMs } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
 import type { Output } from '../output/output.ts';
-import { forgetClusterVariables, givenCredentials, overrideNote } from './chosen-cluster.ts';
+import { forgetClusterVariables, givenCredentials, overrideNote, unusedLoginNote } from './chosen-cluster.ts';
 import { chosenName, logOut, timeoutOf } from './context-command.ts';
 import { formatDateTime } from './credential-text.ts';
 import { endLogin, isCompanyLogin, storeRenewal } from './login-renewal.ts';
@@ -127,7 +127,8 @@ async function logIn(command: Command, io: CliIo, given: string | undefined, fla
   setCurrentContext(environment, name);
   const kept = dirname(stored.tokenFile ?? resolve(stored.folder, name === defaultContext ? '..' : 'login.json'));
   output.message(`logged in${name === defaultContext ? '' : ` to ${name}`} as ${identity}; kept in ${kept}`);
-  const allNotes = [...(person === undefined ? [] : notesOn(person)), ...notes, overrideNote(command, environment)];
+  const override = overrideNote(command, environment) ?? unusedLoginNote(environment);
+  const allNotes = [...(person === undefined ? [] : notesOn(person)), ...notes, override];
   for (const note of allNotes) if (note !== undefined) output.message(note);
 }
 

@@ -17,6 +17,12 @@ interface Renewal {
   readonly expiresMs: number;
 }
 
+export interface Renewing {
+  /** True while the token is due and may still be renewed, as after a laptop has slept. */
+  readonly isDue: () => boolean;
+  readonly stop: () => void;
+}
+
 /** A member may wait for its provider several times. A repeated call would find its code used. */
 const attemptTimeoutMs = 20_000;
 /** Timers do not count the time in which a laptop sleeps. */
@@ -47,17 +53,23 @@ export function storeRenewal({ folder }: StoredLogin, { lastsMs, renewal, validM
 }
 
 /**
- * Renews the token if that is due, and goes on doing so until the returned function is called.
+ * Renews the token if that is due, and goes on doing so until it is stopped. Undefined: it is no company login.
  *
  * @throws CliError or ClientError if the token has expired, and cannot be renewed.
  */
-export async function keepRenewed(login: StoredLogin, timeoutMs: number, output: Output): Promise<() => void> {
-  if (renewalOf(login) === undefined) return () => undefined;
+export async function keepRenewed(
+  login: StoredLogin,
+  timeoutMs: number,
+  output: Output,
+): Promise<Renewing | undefined> {
+  if (renewalOf(login) === undefined) return undefined;
   let warned = '';
+  let isRefused = false;
   const warn = (error: unknown): void => {
     const { message } = error as Error;
     if (message !== warned) output.message(`warning: the login cannot be renewed: ${message}`);
     warned = message;
+    isRefused = (error as Partial<ClientError>).code === 'UNAUTHENTICATED';
   };
   await renewIfDue(login, timeoutMs).catch((error: unknown) => {
     if (Date.now() >= (renewalOf(login)?.expiresMs ?? 0)) throw error;
@@ -70,12 +82,15 @@ export async function keepRenewed(login: StoredLogin, timeoutMs: number, output:
   };
   const look = (): void =>
     void renewIfDue(login, timeoutMs)
-      .catch(warn)
+      .then(() => void (isRefused = false), warn)
       .finally(() => timer && lookLater());
   lookLater();
-  return () => {
-    clearTimeout(timer);
-    timer = undefined;
+  return {
+    isDue: () => !isRefused && Date.now() >= (renewalOf(login)?.renewAtMs ?? Infinity),
+    stop: () => {
+      clearTimeout(timer);
+      timer = undefined;
+    },
   };
 }
 

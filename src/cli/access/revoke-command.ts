@@ -62,14 +62,16 @@ async function revoke(context: CliContext, given: string | undefined, flags: Fla
   const exceptSerial = except === undefined ? '' : (certificate?.serial ?? '');
   checkForce(flags, name, serial);
   const issuer = certificate?.issuer ?? '';
-  const { changed, isNamed } = await withRetryNotices(context, async ({ access }) => {
-    const singly = exceptSerial === '' ? [] : await access.credentials.revocations();
-    if (singly.some((each) => each.name === name && each.serial === exceptSerial)) {
+  const { changed, isMember, isNamed, others } = await withRetryNotices(context, async ({ access, cluster }) => {
+    const known = exceptSerial === '' && !undo ? [] : await access.credentials.revocations();
+    if (exceptSerial !== '' && known.some((each) => each.name === name && each.serial === exceptSerial)) {
       const hint = `name a new certificate, or first run \`rollcall certs revoke ${name} --serial ${exceptSerial} --undo\``;
       throw new CliError(exitCodes.conflict, `${except} is revoked by its serial number`, hint, { field: 'except' });
     }
     const { enforcement, roles } = await access.roles();
     return {
+      others: known.filter((each) => each.name === name && each.serial !== serial),
+      isMember: (await cluster.members()).members.some(({ memberId }) => memberId === name),
       isNamed: enforcement !== 'on' || roles.some(({ identities }) => identities.includes(`cert:${name}`)),
       changed: await access.credentials.revokeCertificate({ name, serial, exceptSerial, undo, issuer }),
     };
@@ -80,6 +82,10 @@ async function revoke(context: CliContext, given: string | undefined, flags: Fla
   }
   const kept = except === undefined ? '' : `, except ${except}`;
   context.output.message(undo ? `removed the revocation of ${what}` : `revoked ${what}${kept}`);
+  if (undo && others.length > 0)
+    context.output.message(`note: other revocations of ${name} still apply; see \`rollcall certs revoked\``);
+  if (!undo && isMember)
+    context.output.message(`note: this does not affect the member ${name}; for its key, see docs/operating/tls.md`);
   // The cluster does not know which certificates exist, so a typing error would go unnoticed.
   if (!undo && !isNamed && file === undefined)
     context.output.message(`note: no role names cert:${name}; check the name`);

@@ -94,9 +94,13 @@ export function setCurrentContext(environment: Environment, name: string): void 
 export function readLogin(environment: Environment, name: string): StoredLogin | undefined {
   if (!isContextName(name)) return undefined;
   try {
-    const { folder, login } = pathsOf(environment, name);
+    const { folder, login, token } = pathsOf(environment, name);
     const stored = JSON.parse(readFileSync(login, 'utf8')) as LoginFile;
-    return Array.isArray(stored.servers) ? { ...stored, name, folder } : undefined;
+    if (!Array.isArray(stored.servers)) return undefined;
+    // The folder may have been moved, or mounted into a container.
+    const isOwn = stored.tokenFile?.endsWith(token.slice(dirname(rootOf(environment)).length)) === true;
+    const tokenLink = stored.tokenLink && join(folder, basename(stored.tokenLink));
+    return { ...stored, ...(isOwn && { tokenFile: token, tokenLink }), name, folder };
   } catch {
     return undefined;
   }

@@ -30,6 +30,8 @@ export interface ReadingOptions {
   readonly prune?: boolean | undefined;
   /** Accept files whose sections are all empty. */
   readonly allowEmpty?: boolean | undefined;
+  /** Called for each file that only `prune` would reject. */
+  readonly onBlank?: (problem: FileProblem) => void;
 }
 
 interface Reading {
@@ -43,6 +45,7 @@ export const sections = ['instances', ...otherSections];
 const instanceKeys = ['service', 'id', 'endpoints'];
 const nothing = 'declares no instance; write instances, policies, settings or roles';
 const blank = 'is empty, or has only comments, so --prune would remove its objects; check the program that wrote it';
+const blankWarning = 'is empty, or has only comments, which `rollcall apply --prune` rejects; remove it';
 
 /** @throws FileError with everything that is wrong. */
 export async function readDeclarations(
@@ -58,6 +61,7 @@ export async function readDeclarations(
     await collect(reading.problems, async () => {
       const hasDocument = await readText(textOf(bytes, file), file, reading);
       if (!hasDocument && (options.prune || !isInFolder)) throw fileError(file, options.prune ? blank : nothing);
+      if (!hasDocument) options.onBlank?.({ file, line: 0, field: '', text: blankWarning });
     });
   }
   return finish(reading, names[0] ?? '', options);

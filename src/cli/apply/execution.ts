@@ -11,13 +11,18 @@ import { isChange, type Step } from './steps.ts';
 /** Reports a step whose change was made, or turned out to be blocked. */
 type OnDone = (step: Step) => void;
 
+interface Run {
+  readonly done: OnDone;
+  readonly signal: AbortSignal;
+}
+
 /** Whether the step changes the cluster, or the records of the source. */
 export function isWrite(step: Step, { source }: Job): boolean {
   return isChange(step) || (source !== undefined && step.digest !== undefined);
 }
 
-/** @throws CliError at the first change that fails. */
-export async function execute(job: Job, steps: readonly Step[], onDone: OnDone): Promise<void> {
+/** @throws CliError at the first change that fails, or after the changes in flight once the signal is aborted. */
+export async function execute(job: Job, steps: readonly Step[], onDone: OnDone, signal: AbortSignal): Promise<void> {
   // A new object is recorded first, so that it can be pruned even if this run ends right after creating it.
   const isEarly = (step: Step): boolean => !isChange(step) || !step.isRecorded;
   await record(job, steps.filter(isEarly));
@@ -30,7 +35,7 @@ export async function execute(job: Job, steps: readonly Step[], onDone: OnDone):
   try {
     for (const phase of phases) {
       const due = changes.filter((step) => step.phase === phase);
-      await makeChanges(job, due, done);
+      await makeChanges(job, due, { done, signal });
     }
   } catch (error) {
     // The next run corrects these records, and the first error says more.
@@ -49,7 +54,7 @@ async function record({ client, source }: Job, steps: readonly Step[]): Promise<
   for (const batch of batches) await client.config.sources.setApplied(source, batch);
 }
 
-async function makeChanges({ client, reason }: Job, steps: readonly Step[], done: OnDone): Promise<void> {
+async function makeChanges({ client, reason }: Job, steps: readonly Step[], run: Run): Promise<void> {
   const { batchBytesMax: bytesMax, batchInstancesMax, batchKeysMax } = applyLimits;
   const keys = steps.flatMap((step) => ('key' in step.operation ? [{ step, ...step.operation }] : []));
   for (const group of groupBy(keys, ({ step }) => step.namespace)) {
@@ -58,7 +63,7 @@ async function makeChanges({ client, reason }: Job, steps: readonly Step[], done
     for (const batch of inBatches(group, { countMax: batchKeysMax, bytesMax, bytesOf })) {
       const compare = Object.fromEntries(batch.map(({ step, version }) => [step.name, version]));
       const change = { namespace: group[0].step.namespace, compare, then: batch.map(({ key }) => key), reason };
-      await attempt(batch, done, async () => {
+      await attempt(batch, run, async () => {
         if ((await client.config.txn({ checkSchema: false, ...change })).succeeded) return;
         throw new ClientError('ABORTED', 'CHANGED_MEANWHILE', 'somebody else has changed a key meanwhile');
       });
@@ -68,17 +73,22 @@ async function makeChanges({ client, reason }: Job, steps: readonly Step[], done
   const bytesOf = ({ instance }: (typeof instances)[number]): number => Buffer.byteLength(JSON.stringify(instance));
   for (const batch of inBatches(instances, { countMax: batchInstancesMax, bytesMax, bytesOf })) {
     const registration = { instances: batch.map(({ instance }) => instance), lifetime: { persistent: true } } as const;
-    await attempt(batch, done, () => client.batchRegister(registration));
+    await attempt(batch, run, () => client.batchRegister(registration));
   }
   const calls = steps.flatMap((step) => ('send' in step.operation ? [{ step, ...step.operation }] : []));
-  await mapConcurrently(calls, (call) => attempt([call], done, call.send));
+  await mapConcurrently(calls, (call) => attempt([call], run, call.send));
 }
 
 async function attempt(
   batch: Group<{ readonly step: Step }>,
-  done: OnDone,
+  { done, signal }: Run,
   send: () => Promise<unknown>,
 ): Promise<void> {
+  if (signal.aborted)
+    throw new CliError(exitCodes.interrupted, 'interrupted', 'run the command again', {
+      reason: 'CALL_FAILED',
+      code: 'CANCELLED',
+    });
   const [{ step: first }] = batch;
   try {
     await send();

@@ -85,7 +85,9 @@ async function lockSource(
     });
 }
 
-async function applyPlan(job: Job, { output }: CliContext, first: Plan): Promise<void> {
+async function applyPlan(job: Job, { io, output }: CliContext, first: Plan): Promise<void> {
+  // A cancelled pipeline still reports its changes, and frees the lock for the next one.
+  const signal = io.interrupted();
   const done = new Map<string, Step>();
   let plan = first;
   let failure: Error | undefined;
@@ -93,7 +95,7 @@ async function applyPlan(job: Job, { output }: CliContext, first: Plan): Promise
     try {
       if (attempt > 1) plan = await planOf(job);
       await checkMayWrite(job, plan);
-      await execute(job, plan.steps, (step) => done.set(objectText(step), step));
+      await execute(job, plan.steps, (step) => done.set(objectText(step), step), signal);
       break;
     } catch (error) {
       if (error instanceof CliError && overtaken.includes(error.reason) && attempt < attemptsMax) continue;

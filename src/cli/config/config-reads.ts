@@ -144,7 +144,7 @@ async function list(context: CliContext, prefix: string, flags: ListFlags): Prom
   const keysOnly = output.wanted === 'name' || (flags.keys === true && output.format === 'table');
   const options = { ...reading(context, flags), prefix, keysOnly };
   const lists = await withRetryNotices(context, (client) =>
-    inNamespaces(client, context, { ...options, withKeys: true }, async (namespace) => {
+    inNamespaces(client, context, { ...options, withOnly: 'settings' }, async (namespace) => {
       const { entries, header } = await client.config.list({ ...options, namespace });
       return { header, rows: entries.map((entry) => ({ namespace, entry })) };
     }),

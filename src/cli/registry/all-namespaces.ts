@@ -9,6 +9,8 @@ import type { Column } from '../output/output.ts';
 
 const concurrentReads = 8;
 
+type Content = 'settings' | 'locks';
+
 /** Undefined if the user may not read it, or the member is too old. */
 export async function ifAvailable<R>(reading: Promise<R>): Promise<R | undefined> {
   try {
@@ -37,27 +39,28 @@ export async function serviceNamespaces(client: RollcallClient, consistency?: Co
   return client.listNamespaces({ consistency }).catch(tooOldFor('namespaces', 'upgrade it, or name one with -n'));
 }
 
-/** The namespaces with settings. Prints a note if they cannot be listed. */
+/** The namespaces with settings, or with locks. Prints a note if they cannot be listed. */
 export async function keyNamespaces(
   client: RollcallClient,
   { output }: CliContext,
+  of: Content,
   consistency?: Consistency,
 ): Promise<readonly string[]> {
   try {
-    if (consistency !== 'stale') return await client.config.sources.keyNamespaces();
+    if (consistency !== 'stale') return await client.config.sources.keyNamespaces(of);
   } catch (error) {
     if (isDenied(error)) return [];
     if (!(error instanceof ClientError && error.code === 'UNIMPLEMENTED')) throw error;
   }
   const why = consistency === 'stale' ? '--stale cannot' : 'this member is too old to';
-  output.message(`note: ${why} find namespaces that have settings but no instance`);
+  output.message(`note: ${why} find namespaces that have ${of} but no instance`);
   return [];
 }
 
 interface Wanted {
   readonly consistency?: Consistency;
-  /** Also look in namespaces that have only settings. */
-  readonly withKeys?: boolean;
+  /** Also look in namespaces that have only this. */
+  readonly withOnly?: Content;
   /** Further namespaces to look in. */
   readonly also?: readonly string[] | undefined;
 }
@@ -66,13 +69,13 @@ interface Wanted {
 export async function inNamespaces<R>(
   client: RollcallClient,
   context: CliContext,
-  { also = [], consistency, withKeys = false }: Wanted,
+  { also = [], consistency, withOnly }: Wanted,
   read: (namespace: string) => Promise<R>,
 ): Promise<readonly [R, ...R[]]> {
   if (context.allNamespaces !== true) return [await read(context.namespace)];
   const listed = await ifAvailable(serviceNamespaces(client, consistency));
   const names = new Set([context.namespace, 'default', ...also, ...(listed?.namespaces ?? []).map((n) => n.namespace)]);
-  if (withKeys) for (const name of await keyNamespaces(client, context, consistency)) names.add(name);
+  if (withOnly) for (const name of await keyNamespaces(client, context, withOnly, consistency)) names.add(name);
   const waiting = [...names].sort();
   const results: R[] = [];
   let denial: unknown;

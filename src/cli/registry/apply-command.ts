@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { FileError, formatFileProblem } from '../../base/text/file-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
+import { checkNamespace } from '../../client/input-checks.ts';
 import type { BatchRegistered } from '../../client/types.ts';
 import { isSourceName, sourceNameText } from '../../domain/applied.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
@@ -71,8 +72,8 @@ export function addApplyCommand(program: Command, io: CliIo, done: (exitCode: nu
         'all files first, and changes only what differs. `rollcall dump` prints the present state as such a file.',
     )
     .requiredOption(
-      '-f, --file <file>',
-      'YAML or JSON file, a folder of them, or - for standard input; may be repeated',
+      '-f, --file <file...>',
+      'YAML or JSON files, folders of them, or - for standard input; may be repeated',
       collecting(String),
     )
     .option('--diff', 'show the difference, and change nothing')
@@ -87,10 +88,14 @@ export function addApplyCommand(program: Command, io: CliIo, done: (exitCode: nu
     .addHelpText('after', examples)
     .action(async (flags: ApplyFlags) => {
       checkFlags(flags);
+      const context = contextOf(apply, io);
       try {
-        done(await applyFiles(contextOf(apply, io), flags));
+        done(await applyFiles(context, flags));
       } catch (error) {
-        throw error instanceof FileError ? invalidFileError(error, applyHint) : error;
+        if (!(error instanceof FileError)) throw error;
+        // A wrong default looks like a mistake of each object that uses it.
+        checkDefaultNamespace(context);
+        throw invalidFileError(error, applyHint);
       }
     });
 }
@@ -108,6 +113,21 @@ function checkFlags({ allowEmpty, dryRun, prune, reason = '', source }: ApplyFla
   if (Buffer.byteLength(reason) > reasonBytesMax) reject('reason', `has over ${reasonBytesMax} bytes`, 'shorten it');
 }
 
+function checkDefaultNamespace({ namespace }: CliContext): void {
+  checkNamespace('--namespace', namespace);
+  if (namespace !== '') return;
+  const hint = 'name one; is the variable that should hold it not set?';
+  throw new CliError(exitCodes.usage, '--namespace or ROLLCALL_NAMESPACE is empty', hint, { field: 'namespace' });
+}
+
+/** A dump names its namespace, so `-n` cannot copy it to another. */
+function noteOtherNamespace(context: CliContext, objects: readonly { readonly namespace: string }[]): void {
+  const named = objects.map(({ namespace }) => namespace).filter((namespace) => namespace !== '');
+  if (!context.namespaceGiven || named.length === 0 || named.includes(context.namespace)) return;
+  if (context.output.format === 'json') return;
+  context.output.message(`note: no object is in ${context.namespace}; the files name their own namespace, ${named[0]}`);
+}
+
 /** Resolves with the exit code. */
 async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<number> {
   // Loaded only here: no other command needs the field checks.
@@ -120,6 +140,8 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
     return exitCodes.ok;
   }
   if (others.length > 0 || (flags.source ?? flags.diff) !== undefined) {
+    checkDefaultNamespace(context);
+    noteOtherNamespace(context, [...others, ...declarations.instances.map(({ instance }) => instance)]);
     const { reconcile } = await import('../apply/reconcile.ts');
     return withRetryNotices(context, (client) => reconcile(client, context, declarations, flags));
   }

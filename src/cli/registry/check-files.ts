@@ -166,7 +166,9 @@ export async function checkFolder(
   namespace: string,
 ): Promise<(Checked & { readonly file: string })[]> {
   try {
-    return [{ file: folder, ...summaryOf(await readDeclarations([folder], io, { namespace })) }];
+    const warnings: FileProblem[] = [];
+    const declarations = await readDeclarations([folder], io, { namespace, onBlank: (each) => warnings.push(each) });
+    return [{ file: folder, ...summaryOf(declarations), warnings }];
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
     return groupBy(error.problems, ({ file }) => file).map((problems) => {

@@ -59,7 +59,7 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
       const sinceTimeMs = since === undefined ? 0 : clockOf(context).wallMs() - since;
       const query = { service, namespace: context.namespace, id, limit, beforeRevision: before, sinceTimeMs };
       const histories = await withRetryNotices(context, (client) =>
-        inNamespaces(client, context, { withKeys: true }, (namespace) =>
+        inNamespaces(client, context, { withOnly: 'settings' }, (namespace) =>
           recentChanges(client, { ...query, namespace }),
         ),
       );

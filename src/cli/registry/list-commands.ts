@@ -95,7 +95,7 @@ export function addNamespacesCommand(program: Command, io: CliIo): void {
 }
 
 async function readNamespaces(client: RollcallClient, context: CliContext) {
-  const withKeys = new Set(await keyNamespaces(client, context));
+  const withKeys = new Set(await keyNamespaces(client, context, 'settings'));
   const reading = serviceNamespaces(client);
   // Somebody who may read nothing gets the denial, not an empty list.
   const listed = await (withKeys.size === 0 ? reading : ifAvailable(reading));

@@ -101,7 +101,7 @@ async function listLocks(context: CliContext, prefix: string, flags: Consistency
   const { allNamespaces = false, output } = context;
   const options = { ...readOptions(context, flags), prefix };
   const lists = await withRetryNotices(context, (client) =>
-    inNamespaces(client, context, { ...options, withKeys: true }, async (namespace) => {
+    inNamespaces(client, context, { ...options, withOnly: 'locks' }, async (namespace) => {
       const { header, locks } = await client.listLocks({ ...options, namespace });
       return { header, locks: locks.map((lock) => ({ ...(allNamespaces && { namespace }), ...lock })) };
     }),

@@ -83,7 +83,7 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
       version,
       ...(joins ? { join } : {}),
       ...(config.rejoin ? { rejoin: join } : {}),
-      joinRestored: join,
+      autoJoin: { ...join, clusters: flags.autoJoin ? 'any' : 'restored' },
     });
   } finally {
     requester.close();

@@ -41,10 +41,11 @@ export class SourceOrders {
     await this.#send('setApplied', { source, records }, { write: true });
   }
 
-  async keyNamespaces(): Promise<string[]> {
+  async keyNamespaces(of: 'settings' | 'locks' = 'settings'): Promise<string[]> {
     const namespaces: string[] = [];
     for (;;) {
-      const page = await this.#send('listKeyNamespaces', { afterNamespace: namespaces.at(-1) ?? '' }, { write: false });
+      const request = { afterNamespace: namespaces.at(-1) ?? '', ofLocks: of === 'locks' };
+      const page = await this.#send('listKeyNamespaces', request, { write: false });
       namespaces.push(...page.namespaces);
       if (!page.more) return namespaces;
     }

@@ -77,10 +77,14 @@ class MeteredCredentials extends ChannelCredentials {
   }
 }
 
-/** @throws ClientError for files that cannot be used, and for servers that must not get the token. */
+/**
+ * @param isRenewing True while a new token is expected in the file.
+ * @throws ClientError for files that cannot be used, and for servers that must not get the token.
+ */
 export function grpcChannels(
   options: Pick<ClientOptions, 'tls' | 'token' | 'tokenFile'>,
   servers: readonly string[],
+  isRenewing?: () => boolean,
 ): Connect {
   const tls = tlsFrom(options.tls);
   const token = tokenFrom(options);
@@ -89,7 +93,7 @@ export function grpcChannels(
   return (address) => {
     // The address may not be in `servers`.
     checkTokenIsSafe(address, tls);
-    return withToken(grpcChannel(address, tls), token);
+    return withToken(grpcChannel(address, tls), token, isRenewing);
   };
 }
 
@@ -107,7 +111,7 @@ interface PlainChannel extends Channel {
 }
 
 /** Attaches the token. If a member rejects a token that has since been rotated, retries with the new one. */
-function withToken(channel: PlainChannel, token: ClientToken): Channel {
+function withToken(channel: PlainChannel, token: ClientToken, isRenewing = (): boolean => false): Channel {
   let isClosed = false;
   const isOutdated = (sent: string, { code }: ServiceError): boolean =>
     (code === status.UNAUTHENTICATED || code === status.PERMISSION_DENIED) && token.text !== sent;
@@ -135,7 +139,8 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
       const stream = channel.stream(path, authorization(sent));
       // This listener runs first. The others then see only a broken stream, and reopen it.
       stream.on('error', (error) => {
-        if (isOutdated(sent, error)) error.code = status.UNAVAILABLE;
+        if (isOutdated(sent, error) || (error.code === status.UNAUTHENTICATED && isRenewing()))
+          error.code = status.UNAVAILABLE;
       });
       return stream;
     },

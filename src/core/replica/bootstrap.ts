@@ -133,18 +133,17 @@ export class Bootstrap {
     return this.#form();
   }
 
-  /** The other members were lost with the former cluster: they join the restored one by themselves. */
-  async #joinRestored(): Promise<boolean> {
+  async #autoJoin(): Promise<boolean> {
     this.#joins = true;
     this.#publishBootstrapState();
-    return this.#join(must(this.#options.joinRestored, 'options for joining a restored cluster'));
+    return this.#join(must(this.#options.autoJoin, 'options for joining by itself'));
   }
 
   async #form(): Promise<boolean> {
     const formed = await bootstrapCluster(this.#bootstrapOptions());
     if (formed === undefined) return false;
     if (formed === 'lost') return this.#rejoin();
-    if (formed === 'restored') return this.#joinRestored();
+    if (formed === 'left-out') return this.#autoJoin();
     this.identity = formed.identity;
     this.waitingFor = '';
     this.#options.observer.event({ kind: 'formed', clusterId: formed.identity.clusterId });
@@ -152,7 +151,7 @@ export class Bootstrap {
   }
 
   #bootstrapOptions(): ClusterBootstrapOptions {
-    const { clock, consensus, initialMembers, joinRestored, levels, observer, random, rejoin, storage } = this.#options;
+    const { clock, consensus, initialMembers, autoJoin, levels, observer, random, rejoin, storage } = this.#options;
     return {
       identityFile: storage.identity,
       consensus,
@@ -173,7 +172,7 @@ export class Bootstrap {
       levels,
       isStopping: this.#isOver,
       rejoins: rejoin !== undefined,
-      joinsRestored: joinRestored !== undefined,
+      joins: autoJoin?.clusters,
     };
   }
 

@@ -7,7 +7,7 @@ import type { InitialMember } from '../storage/directory/directory-identity.ts';
 import type { ConsensusPort } from './consensus/consensus-port.ts';
 import type { LeaderTask, LeaderTaskContext } from './leader-task.ts';
 import type { ReplicaObserver } from './events.ts';
-import type { JoinOptions } from './membership/joining.ts';
+import type { AutoJoinOptions, JoinOptions } from './membership/joining.ts';
 import type { MemoryGauge } from './serving/memory-guard.ts';
 import type { EntryName } from './serving/skipped-entries.ts';
 import type { ServingStorage } from './storage.ts';
@@ -21,8 +21,8 @@ export interface MemberReplicaOptions {
   readonly join?: JoinOptions;
   /** If set, a member whose directory is lost joins its cluster again. */
   readonly rejoin?: JoinOptions;
-  /** If set, an empty member joins a cluster that was restored on another initial member. */
-  readonly joinRestored?: JoinOptions;
+  /** If set, an empty member joins a cluster that other initial members have without it. */
+  readonly autoJoin?: AutoJoinOptions;
   /** host:port at which other members reach this one. Default: as in `initialMembers`. */
   readonly peerAddress?: string;
   /** host:port at which this member serves clients. Sent to its peers. */

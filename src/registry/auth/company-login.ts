@@ -29,7 +29,7 @@ export type Renewed = RenewLoginResponse & { readonly login: Login };
 export interface CompanyLogin {
   readonly issuer: string;
   start(redirectUri: string): Promise<{ readonly url: string; readonly pending: string }>;
-  finish(pending: string, query: string, isNamed: IsNamed): Promise<Login>;
+  finish(pending: string, query: string, isNamed: IsNamed, address: string): Promise<Login>;
   renew(renewal: string, isNamed: IsNamed): Promise<Renewed>;
   /** Undefined: it has expired. */
   loginOf(renewal: string): Promise<OpenLogin | undefined>;

@@ -54,7 +54,7 @@ export function groupsOf(
     warn(
       isTooLong
         ? `you have no groups here, since you are in more than the provider puts into a token; ${next}`
-        : `you have no groups, since the provider sent no claim "${groupsClaim}"; see auth.oidc.groupsClaim and scopes`,
+        : `you have no groups, since the provider sent no claim "${groupsClaim}"; if you are in some, see auth.oidc.groupsClaim and scopes`,
     );
     return [];
   }

@@ -1,4 +1,4 @@
-import { hash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Login } from '../../gen/responses.ts';
@@ -18,7 +18,8 @@ import type { LoginConfig } from './login-config.ts';
 import { readKey } from './login-files.ts';
 import { LoginSeals, type Opened, type Sealed, type Session } from './login-seals.ts';
 import { OidcProvider, type Person } from './oidc-provider.ts';
-import { errorOfProvider } from './provider-errors.ts';
+import { errorOfProvider, unavailable } from './provider-errors.ts';
+import { Renewals } from './renewals.ts';
 
 const loginLimits = {
   /** A changed group or a blocked account takes effect after this at the latest, if the login can be renewed. */
@@ -26,9 +27,8 @@ const loginLimits = {
   pendingMs: 900_000,
   /** Logins that wait for the provider. Renewals count apart, since anybody can begin a login. */
   inFlightMax: 64,
-  /** For this long, a repeated renewal gets the same result: providers end a login whose refresh token is used twice. */
-  repeatMs: 30_000,
-  repeatsMax: 1_000,
+  /** Of those logins, so that one machine cannot keep everybody out. */
+  inFlightOfAddressMax: 16,
 } as const;
 
 export interface OidcLoginOptions {
@@ -44,8 +44,8 @@ export class OidcLogin implements CompanyLogin {
   readonly #seals: LoginSeals;
   readonly #provider: OidcProvider;
   readonly #inFlight = { logins: 0, renewals: 0 };
-  /** By the hash of the renewal. */
-  readonly #renewals = new Map<string, Promise<Renewed>>();
+  readonly #finishing = new Map<string, number>();
+  readonly #renewals: Renewals;
   #reportedMs = -Infinity;
 
   private constructor(options: OidcLoginOptions, key: string) {
@@ -53,6 +53,12 @@ export class OidcLogin implements CompanyLogin {
     this.#options = options;
     this.#seals = new LoginSeals(key, `${config.issuer} ${config.clientId}`, clock);
     this.#provider = new OidcProvider(config, clock);
+    this.#renewals = new Renewals({
+      clock,
+      loginMs: config.hours * 3_600_000,
+      renew: (renewal, isNamed) => this.#renew(renewal, isNamed),
+      lateError: () => unavailable(config.issuer, 'cannot be used: it does not respond'),
+    });
   }
 
   /** Rejects with LoginFileError. */
@@ -73,14 +79,14 @@ export class OidcLogin implements CompanyLogin {
     return { url, pending: await this.#seals.seal('pending', pending, this.#nowMs + loginLimits.pendingMs) };
   }
 
-  async finish(sealed: string, query: string, isNamed: IsNamed): Promise<Login> {
+  async finish(sealed: string, query: string, isNamed: IsNamed, address: string): Promise<Login> {
     const { groupsClaim, hours, nameClaim = '' } = this.#options.config;
     const pending = valid(await this.#seals.open('pending', sealed), 'the attempt to log in').content;
     const parameters = new URLSearchParams(query);
     if (parameters.get('state') !== pending.state) {
       throw unauthenticated("the provider's response belongs to another login: its state differs; log in again");
     }
-    const person = await this.#call('logins', () => this.#provider.finish(pending, parameters));
+    const person = await this.#callFor(address, () => this.#provider.finish(pending, parameters));
     const { claims, idToken, refreshToken, subject } = person;
     const warnings: string[] = [];
     const actor = actorOf(claims, nameClaim, (text) => warnings.push(text));
@@ -91,18 +97,7 @@ export class OidcLogin implements CompanyLogin {
   }
 
   renew(renewal: string, isNamed: IsNamed): Promise<Renewed> {
-    const key = hash('sha256', renewal, 'base64');
-    const known = this.#renewals.get(key);
-    if (known !== undefined) return known;
-    const renewed = this.#renew(renewal, isNamed);
-    if (this.#renewals.size >= loginLimits.repeatsMax) return renewed;
-    const forget = (): void => void this.#renewals.delete(key);
-    this.#renewals.set(key, renewed);
-    renewed.then(({ login: { validMs }, problem }) => {
-      const keptMs = problem === '' ? Math.min(loginLimits.repeatMs, validMs / 2) : loginLimits.repeatMs;
-      this.#options.clock.setTimer(keptMs, forget, { unref: true });
-    }, forget);
-    return renewed;
+    return this.#renewals.renew(renewal, isNamed);
   }
 
   async loginOf(renewal: string): Promise<OpenLogin | undefined> {
@@ -161,12 +156,22 @@ export class OidcLogin implements CompanyLogin {
     };
   }
 
+  async #callFor<Result>(address: string, call: () => Promise<Result>): Promise<Result> {
+    const count = this.#finishing.get(address) ?? 0;
+    if (count >= loginLimits.inFlightOfAddressMax) throw overloaded(`${count} other logins from your address`);
+    this.#finishing.set(address, count + 1);
+    try {
+      return await this.#call('logins', call);
+    } finally {
+      const left = (this.#finishing.get(address) ?? 0) - 1;
+      if (left > 0) this.#finishing.set(address, left);
+      else this.#finishing.delete(address);
+    }
+  }
+
   async #call<Result>(kind: 'logins' | 'renewals', call: () => Promise<Result>): Promise<Result> {
     const { clock, onFailed } = this.#options;
-    if (this.#inFlight[kind] >= loginLimits.inFlightMax) {
-      const message = `${loginLimits.inFlightMax} other ${kind} wait for the provider; try again later`;
-      throw new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
-    }
+    if (this.#inFlight[kind] >= loginLimits.inFlightMax) throw overloaded(`${loginLimits.inFlightMax} other ${kind}`);
     this.#inFlight[kind] += 1;
     try {
       return await call();
@@ -181,6 +186,10 @@ export class OidcLogin implements CompanyLogin {
       this.#inFlight[kind] -= 1;
     }
   }
+}
+
+function overloaded(others: string): RollcallError {
+  return new RollcallError('OVERLOADED', `${others} wait for the provider; try again later`, { retryAfterMs: 1_000 });
 }
 
 /** Unix ms. */

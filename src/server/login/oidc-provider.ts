@@ -22,6 +22,8 @@ export interface Person {
 type Tokens = oidc.TokenEndpointResponse & Pick<oidc.TokenEndpointResponseHelpers, 'claims'>;
 
 const responseSecondsMax = 4;
+/** The provider may spend a refresh token however late it responds, and only its response has the next one. */
+const renewalSecondsMax = 120;
 const responseBytesMax = 1024 * 1024;
 const discoverAgainMs = 600_000;
 const usualScopes = ['email', 'profile', 'groups', 'offline_access'];
@@ -68,6 +70,7 @@ export class OidcProvider {
   /** @param onReplaced Gets a new refresh token at once: the former one is spent, even if the renewal then fails. */
   renew(refreshToken: string, subject: string, onReplaced: (refreshToken: string) => void): Promise<Person> {
     return this.#person(subject, async (client) => {
+      client.timeout = renewalSecondsMax;
       const tokens = await oidc.refreshTokenGrant(client, refreshToken);
       if (tokens.refresh_token !== undefined) onReplaced(tokens.refresh_token);
       return tokens;

@@ -16,6 +16,12 @@ export function errorOfProvider(error: unknown, issuer: string): RollcallError {
   if (isClientRejected(error)) {
     return unavailable(issuer, 'does not accept this client; check auth.oidc.clientId and clientSecretFile');
   }
+  const isResponse = error instanceof oidc.AuthorizationResponseError || error instanceof oidc.ResponseBodyError;
+  // Keycloak says `not_allowed` if a person lacks its role for offline_access.
+  if (isResponse && ['invalid_scope', 'not_allowed'].includes(error.error)) {
+    const next = 'an administrator must allow it there, or list the others in auth.oidc.scopes';
+    return unavailable(issuer, `refuses a scope that members request: ${quoted(error)}; ${next}`);
+  }
   if (error instanceof oidc.AuthorizationResponseError) {
     return unauthenticated(`the provider has refused the login: ${quoted(error)}`);
   }
@@ -27,7 +33,7 @@ export function errorOfProvider(error: unknown, issuer: string): RollcallError {
   return unavailable(issuer, `cannot be used: ${causeOf(error)}`);
 }
 
-function unavailable(issuer: string, problem: string): RollcallError {
+export function unavailable(issuer: string, problem: string): RollcallError {
   return new RollcallError('LOGIN_UNAVAILABLE', `the login provider ${issuer} ${problem}`);
 }
 

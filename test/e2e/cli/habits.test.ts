@@ -56,6 +56,13 @@ describe('--all-namespaces', () => {
     expect(await cells('services -A -o name')).toEqual(['default/web', 'shop/pay', 'shop/web']);
   });
 
+  it('finds a namespace that has only a lock', async () => {
+    const holder = startCli('lock', 'nightly', '-n', 'jobs', '--', 'sleep', '600');
+    await expect.poll(() => cells('locks -A -o name'), { timeout: 30_000 }).toEqual(['jobs/nightly']);
+    holder.interrupt();
+    await holder.exitCode;
+  });
+
   it('pages through the history of all', async () => {
     const ids: string[] = [];
     for (let before = 1_000; before > 0 && ids.length < 10; ) {

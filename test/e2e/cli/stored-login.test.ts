@@ -1,3 +1,4 @@
+import { readFileSync, renameSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -24,4 +25,13 @@ it('a user without a home directory is told which variable to set, and can then 
   const environment = { XDG_CONFIG_HOME: scratch.path };
   storeLogin(environment, 'default', 'token', login);
   expect(readLogin(environment, 'default')).toMatchObject(login);
+});
+
+it.each(['default', 'prod'])('finds the token of %s after its folder has moved', (name) => {
+  const scratch = new Scratch();
+  onTestFinished(() => scratch.remove());
+  storeLogin({ HOME: scratch.file('old') }, name, 'secret', { servers: ['127.0.0.1:7400'] });
+  renameSync(scratch.file('old/.config'), scratch.file('new'));
+  const { tokenFile = '', tokenLink = '' } = readLogin({ XDG_CONFIG_HOME: scratch.file('new') }, name) ?? {};
+  expect([tokenFile, tokenLink].map((path) => readFileSync(path, 'utf8'))).toEqual(['secret\n', 'secret\n']);
 });

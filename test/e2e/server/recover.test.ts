@@ -73,6 +73,8 @@ it('a cluster without a majority is recovered from one member, and its clients c
 });
 
 it('a backup taken under load is restored as a new cluster, and existing clients continue', async () => {
+  const record = { kind: 'setting', namespace: 'default', name: 'a', digest: '1' } as const;
+  await users?.client.config.sources.setApplied('default/git', [record]);
   let written = 0;
   let saving = true;
   const load = (async () => {
@@ -105,6 +107,7 @@ it('a backup taken under load is restored as a new cluster, and existing clients
   await cluster.leader(60_000);
   const { instances } = (await users?.client.discover({ service: 'web' })) ?? { instances: [] };
   expect(instances.length).toBeGreaterThanOrEqual(20 + acknowledged);
+  expect(await users?.client.config.sources.appliedBy('default/git')).toMatchObject([record]);
   await users?.goOn(instances.length);
   const [before = 0, now = 0] = (await users?.lockAgain()) ?? [];
   expect(now).toBeGreaterThan(before);

@@ -104,6 +104,14 @@ it('revokes one file, lists it, and undoes it', async () => {
   expect(await as(copy, 'certs', 'revoke', 'operator')).toMatchObject({ exitCode: 4 });
 });
 
+it('says what a revocation or its removal leaves as it is', async () => {
+  expect((await operator('certs', 'revoke', 'a')).stderr).toContain('does not affect the member a');
+  await operator('certs', 'revoke', 'a', '--serial', '1f');
+  expect((await operator('certs', 'revoke', 'a', '--serial', '1f', '--undo')).stderr).toContain(
+    'other revocations of a',
+  );
+});
+
 it("rejects another cluster's certificate, and names a wrong CA", async () => {
   const other = new ClusterFolder(scratch.file('other'), Date.now());
   await other.addAuthorities();

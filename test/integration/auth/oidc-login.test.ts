@@ -9,6 +9,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { oidcSchema } from '../../../src/server/login/login-config.ts';
 import { OidcLogin } from '../../../src/server/login/oidc-login.ts';
+import { OidcProvider } from '../../../src/server/login/oidc-provider.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
 const { privateKey } = await generateKeyPair('RS256');
@@ -78,10 +79,10 @@ async function started(config: object = {}) {
     const { searchParams } = new URL(url);
     provider.nonce = searchParams.get('nonce') ?? '';
     // Another member finishes it.
-    return (await open()).finish(pending, `${query}&state=${searchParams.get('state')}`, isNamed);
+    return (await open()).finish(pending, `${query}&state=${searchParams.get('state')}`, isNamed, '::1');
   };
   const pass = (ms: number) => vi.spyOn(clock, 'wallMs').mockReturnValue(Date.now() + ms);
-  return { provider, login, logIn, open, pass, onFailed, scratch };
+  return { clock, provider, login, logIn, open, pass, onFailed, scratch };
 }
 
 it('gives a token that every member with the key accepts until it expires', async () => {
@@ -180,6 +181,25 @@ it.each(['body', 'header'])('finds out that the secret belongs in the %s', async
   expect((await logIn()).identity).toBe('user:alice@example.com');
 });
 
+it('names the scopes if the provider refuses one', async () => {
+  const { logIn } = await started();
+  await expect(logIn(unnamed, 'error=not_allowed')).rejects.toThrow(/refuses a scope.*auth.oidc.scopes/);
+});
+
+it('keeps a refresh token that arrives after its caller has given up', async () => {
+  const { clock, logIn, login, provider } = await started();
+  const { renewal } = await logIn();
+  const timers = vi.spyOn(clock, 'setTimer');
+  const late = login.renew(renewal, unnamed);
+  timers.mock.calls[0]?.[1]();
+  await expect(late).rejects.toThrow('it does not respond');
+  // The member has the result once it sets the timers that forget it.
+  await expect.poll(() => timers.mock.calls.length, { timeout: 30_000 }).toBe(3);
+  timers.mock.calls[2]?.[1]();
+  expect((await login.renew(renewal, unnamed)).login.groups).toEqual(['group:ops']);
+  expect(provider.lastRefreshToken).toBe('refresh-2');
+});
+
 it('uses a refresh token once for concurrent renewals, and takes the new groups but not a new name', async () => {
   const { logIn, login, provider } = await started();
   const { renewal } = await logIn();
@@ -222,4 +242,28 @@ it('hands out the new refresh token if the user info fails after the grant', asy
   provider.userInfo = alice;
   expect(await login.renew(failed.login.renewal, unnamed)).toMatchObject({ login: { groups: ['group:ops'] } });
   expect(provider.lastRefreshToken).toBe('refresh-2');
+});
+
+it('limits the logins that wait for the provider, by address and in all', async () => {
+  const { login, provider } = await started();
+  const { pending, url } = await login.start('http://localhost:7409/callback');
+  const { searchParams } = new URL(url);
+  provider.nonce = searchParams.get('nonce') ?? '';
+  const finish = (address: string) =>
+    login.finish(pending, `code=1&state=${searchParams.get('state')}`, unnamed, address);
+  let resume = (): void => undefined;
+  const pause = new Promise<never>((_, reject) => (resume = () => reject(new TypeError('fetch failed'))));
+  const calls = vi.spyOn(OidcProvider.prototype, 'finish').mockReturnValue(pause);
+  onTestFinished(() => calls.mockRestore());
+  const waiting: Promise<unknown>[] = [];
+  for (const address of ['a', 'b', 'c', 'd']) {
+    waiting.push(...Array.from({ length: 16 }, () => finish(address)));
+    await expect.poll(() => calls.mock.calls.length, { timeout: 30_000 }).toBe(waiting.length);
+    await expect(finish(address)).rejects.toThrow('16 other logins from your address');
+  }
+  await expect(finish('e')).rejects.toThrow('64 other logins wait');
+  resume();
+  await Promise.allSettled(waiting);
+  calls.mockRestore();
+  expect((await finish('a')).identity).toBe('user:alice@example.com');
 });

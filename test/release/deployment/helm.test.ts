@@ -157,6 +157,9 @@ describe.skipIf(!canRunHelm)('Helm 4 with `rollcall init`, in three zones', { ti
     expect((await site.run('rollcall cluster members')).match(/ voter /g)).toHaveLength(5);
     const before = await site.pods(uids);
     expect(await site.failedUpgrade({ members: 3 }, 'check')).toContain('the values leave out d, e');
+    await site.run('helm rollback rollcall 3 --timeout 5m', 1);
+    await site.run(block('status=pending-rollback'));
+    await site.upgrade({ members: 5 });
     expect(await site.pods(uids)).toEqual(before);
     expect([await writer.lost(), writer.failures]).toEqual([[], []]);
   });

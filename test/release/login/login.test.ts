@@ -151,6 +151,30 @@ describe.skipIf(!hasBrowser)('the command line', () => {
     expect([await watch.exitCode, watch.stderr]).toEqual([4, expect.stringContaining('log in again')]);
   });
 
+  it('says if a variable overrides the login', async () => {
+    const { environment } = await logIn('ivan');
+    const [, certificate = '', , key = ''] = company.certificate;
+    const { text } = await run({ ...environment, ROLLCALL_CERTIFICATE: certificate, ROLLCALL_KEY: key }, 'whoami');
+    expect(text).toContain('cert:operator');
+    expect(text).toContain('do not use your company login, because of ROLLCALL_CERTIFICATE');
+  });
+
+  it('keeps a watch whose laptop sleeps past its token', async () => {
+    const { environment, token } = await logIn('heidi');
+    const watch = new RollcallProcess(['watch', 'woken'], environment);
+    onTestFinished(() => watch.kill());
+    const register = (id: string) =>
+      company.operator('register', 'woken', '--id', id, '--persistent', '--endpoint', 'main=http://127.0.0.1:4');
+    await register('before');
+    await watch.says('before');
+    watch.signal('SIGSTOP');
+    const last = token();
+    await expect.poll(async () => (await withToken(last, 'services')).text, eventually).toContain('has expired');
+    watch.signal('SIGCONT');
+    await register('after');
+    await watch.says('after');
+  });
+
   it('leaves members and certificates working while the provider is down', async () => {
     const { own } = await logIn('frank');
     company.outage.isOn = true;

@@ -5,6 +5,7 @@ import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseCreateToken, parseRevokeToken } from '../../../src/registry/api/access/parse-access.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
+import { type CompanyLogin, loginIdAt, loginIdSuffix } from '../../../src/registry/auth/company-login.ts';
 import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -42,7 +43,10 @@ function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
   const nothing = (): void => undefined;
   const options = { administrators: ['cert:op'], wallMs, onRejected: nothing, onChanged: nothing };
   const access = new Access({ permissions, ...options, state: () => driver.state });
-  return { api: new AccessApi({ replica, access, wallMs }), access, replica, member, change };
+  // The renewal of a login stands for its id and its person.
+  const loginOf = async (id: string) => ({ id: id + loginIdSuffix(id.slice(-1)), actor: id.slice(-1) });
+  const login = { loginOf } as unknown as CompanyLogin;
+  return { api: new AccessApi({ replica, access, wallMs, login }), access, replica, member, change };
 }
 
 describe('the limits of roles and tokens', () => {
@@ -77,6 +81,31 @@ describe('the limits of roles and tokens', () => {
     await expect(more).rejects.toThrow('exceed the limit of 10000 tokens');
     const renewed = api.createToken({ ...last, hash: hashOf(10_001), renew: true }, caller);
     await expect(renewed).rejects.toThrow('exceed the limit of 10000 tokens');
+  });
+
+  it('allow 5,000 revocations, and a change of each', async () => {
+    const { api, change } = setUp({ level: 10 });
+    const revocation = { serial: '', exceptSerial: '', revokedMs: 1, revokedBy: caller.actor };
+    for (let i = 0; i < 4_999; i++) change({ kind: 'revoke-certificate', name: `s${i}`, ...revocation });
+    const revoke = (name: string, exceptSerial = '') =>
+      api.revokeCertificate({ name, serial: '', exceptSerial, undo: false, issuer: '' }, caller);
+    expect(await revoke('last')).toBe(true);
+    await expect(revoke('more')).rejects.toThrow('limit of 5000 revocations');
+    expect(await revoke('last', 'a')).toBe(true);
+  });
+
+  it('allow 100 logouts of a person and 10,000 in all, until their logins expire', async () => {
+    let nowMs = 1e9;
+    const { api, change } = setUp({ level: 10, wallMs: () => nowMs });
+    const logOut = (i: number, person: string) => api.logins.end(loginIdAt(nowMs + 1_000, `${i}${person}`), caller);
+    for (let i = 0; i < 100; i++) await logOut(i, 'a');
+    await logOut(0, 'a');
+    await expect(logOut(100, 'a')).rejects.toThrow('100 logouts for a person');
+    for (let i = 101; i < 10_000; i++) change({ kind: 'end-login', id: loginIdAt(nowMs, `${i}`), expiredBelow: '0' });
+    await logOut(0, 'b');
+    await expect(logOut(0, 'c')).rejects.toThrow('10000 in all');
+    nowMs += 3_600_000;
+    await logOut(100, 'a');
   });
 
   it('allow a token TTL of ten years', () => {

@@ -27,7 +27,7 @@ class Forming {
   found: unknown;
   readonly #end: Promise<unknown>;
 
-  constructor() {
+  constructor(joins: 'any' | 'restored' = 'restored') {
     let current = empty('a');
     const identityFile: IdentityFile = {
       get current() {
@@ -51,7 +51,7 @@ class Forming {
       random: new SeededRandom(1),
       initialMembers,
       levels: supportedLevels,
-      joinsRestored: true,
+      joins,
       prepare: () => Promise.resolve(),
       onChanged: () => {},
       onWaiting: (text) => this.waiting.push(text),
@@ -153,7 +153,15 @@ describe('a member with an empty directory', () => {
     const forming = new Forming();
     forming.says.set('b', { ...formedElsewhere('b', ['b']), replaces: 'beef' });
     await forming.pass(300);
-    expect([forming.found, forming.rejection, forming.written]).toEqual(['restored', '', []]);
+    expect([forming.found, forming.rejection, forming.written]).toEqual(['left-out', '', []]);
+  });
+
+  it('joins any cluster with --auto-join, even if its members respond late', async () => {
+    const forming = new Forming('any');
+    await forming.pass(300);
+    forming.says.set('b', formedElsewhere('b', ['b']));
+    await forming.pass(300);
+    expect([forming.found, forming.rejection, forming.written]).toEqual(['left-out', '', []]);
   });
 });
 

@@ -9,6 +9,7 @@ import type { MembershipRecord } from '../../storage/log/entry-log.ts';
 import type { Identity, IdentityFile, InitialMember } from '../../storage/directory/directory-identity.ts';
 import type { FormState } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
+import type { AutoJoinOptions } from './joining.ts';
 import { hasLostDirectory } from './rejoining.ts';
 
 const pollEveryMs = 100;
@@ -33,8 +34,8 @@ export interface ClusterBootstrapOptions {
   readonly isStopping: () => boolean;
   /** Rejoin if the cluster knows this member by a lost directory. Default: fail. */
   readonly rejoins?: boolean;
-  /** Join a cluster that was restored on another initial member. Default: fail. */
-  readonly joinsRestored?: boolean;
+  /** Join such a cluster if other initial members have it without this one. Default: fail. */
+  readonly joins?: AutoJoinOptions['clusters'] | undefined;
 }
 
 export interface BootstrappedCluster {
@@ -47,20 +48,20 @@ export interface BootstrappedCluster {
  * with the lowest id generates the cluster id. Each member persists it in phase 'forming'. No member may vote before it
  * has seen that all others have the id.
  *
- * Resolves with undefined if the member is stopped, with 'lost' if it should rejoin, and with 'restored' if it should
- * join a cluster restored on another member. Rejects with a StorageError of kind 'refused' if this directory does not
+ * Resolves with undefined if the member is stopped, with 'lost' if it should rejoin, and with 'left-out' if it should
+ * join the cluster of other members. Rejects with a StorageError of kind 'refused' if this directory does not
  * belong to the cluster that it found.
  */
 export async function bootstrapCluster(
   options: ClusterBootstrapOptions,
-): Promise<BootstrappedCluster | 'lost' | 'restored' | undefined> {
+): Promise<BootstrappedCluster | 'lost' | 'left-out' | undefined> {
   let waiting = '';
   for (;;) {
     if (options.isStopping()) return undefined;
     const own = must(options.identityFile.current, 'identity of a bootstrapping member');
     const { answers, failures } = await requestAll(options, own);
     if (options.rejoins === true && isLost(own, answers, options.initialMembers)) return 'lost';
-    if (options.joinsRestored === true && isLeftOut(own, answers)) return 'restored';
+    if (options.joins !== undefined && isLeftOut(own, answers, options.joins)) return 'left-out';
     rejectForeign(own, answers, options.initialMembers);
     const step = nextStep(options, own, answers, failures);
     if (step.kind === 'write') {
@@ -186,14 +187,18 @@ function isLost(own: Identity, responses: Responses, initialMembers: readonly In
   });
 }
 
-/** Whether a restored cluster is waiting for this initial member to join. */
-function isLeftOut({ memberId, phase }: Identity, responses: Responses): boolean {
+/** Whether such a cluster exists without this initial member. */
+function isLeftOut(
+  { memberId, phase }: Identity,
+  responses: Responses,
+  clusters: AutoJoinOptions['clusters'],
+): boolean {
   return (
     phase === 'empty' &&
     [...responses.values()].some((response) => {
       return (
         response !== undefined &&
-        response.replaces !== '' &&
+        (clusters === 'any' ? response.phase === 'formed' : response.replaces !== '') &&
         !response.members.some(({ id }) => configuredIdOf(id) === memberId)
       );
     })

@@ -15,6 +15,11 @@ export interface JoinOptions {
   readonly request: (peerAddress: string) => Promise<RecordedMembership>;
 }
 
+export interface AutoJoinOptions extends JoinOptions {
+  /** `restored`: only a cluster that was restored from a backup. Any other may mean a wrong address. */
+  readonly clusters: 'any' | 'restored';
+}
+
 export interface Joined {
   readonly identity: Identity;
   /** The members that may call this one until its own log names the members. */

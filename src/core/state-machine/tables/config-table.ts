@@ -235,6 +235,12 @@ export function configScope(namespace: string): string {
   return `=${namespace}`;
 }
 
+/** The namespaces among the scopes of this table. */
+export function configNamespaces(scopes: readonly string[]): string[] {
+  const start = configScope('');
+  return scopes.filter((scope) => scope.startsWith(start)).map((scope) => scope.slice(start.length));
+}
+
 export function configKeyIn(table: TableReader, namespace: string, name: string): ConfigKey | undefined {
   const record = table.get(configScope(namespace), name);
   return record && configKeyOf(record);

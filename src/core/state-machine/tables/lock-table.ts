@@ -158,6 +158,13 @@ export function* locksIn(
   }
 }
 
+/** The namespaces with held locks. */
+export function lockNamespaces(table: TableReader): string[] {
+  const namespaces = new Set<string>();
+  for (const { id } of table.records(heldScope, '')) namespaces.add(id.slice(0, id.indexOf('/')));
+  return [...namespaces];
+}
+
 /** Yields a lock's waiters in queue order. */
 export function* waitersIn(table: TableReader, of: LockName): Generator<LockOwner, void, undefined> {
   for (const { waiter } of queueOf(table, idOf(of))) yield waiter;

@@ -30,7 +30,7 @@ export class LoginApi {
   }
 
   async finish(pending: string, query: string, { origin }: Caller): Promise<Login> {
-    const login = await this.#configured.finish(pending, query, this.#isNamed);
+    const login = await this.#configured.finish(pending, query, this.#isNamed, origin.replace(/:\d+$/, ''));
     const { groups: identities, identity: actor } = login;
     this.#access.changed({ method: 'FinishLogin', actor, origin, target: actor, revision: 0, reason: '', identities });
     return login;

@@ -19,7 +19,7 @@ export const sourcesMethods: Methods<'Sources'> = {
     handle: ({ config }, request, caller) => config.sources.setApplied(parseSetApplied(request), caller),
   },
   ListKeyNamespaces: {
-    permission: { on: 'some', verb: 'read', kind: 'key' },
+    permission: { on: 'some', verb: 'read', kind: 'key', or: ['read', 'lock'] },
     errors: ['NO_LEADER'],
     example: {},
     handle: ({ config }, request, caller) => config.sources.listKeyNamespaces(parseListKeyNamespaces(request), caller),

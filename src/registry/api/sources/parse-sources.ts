@@ -32,6 +32,12 @@ export interface SetAppliedRequest {
   readonly records: readonly AppliedObject[];
 }
 
+export interface ListKeyNamespacesRequest {
+  /** The namespace after which the page begins. */
+  readonly after: string;
+  readonly kind: 'key' | 'lock';
+}
+
 export function parseListApplied(bytes: Uint8Array): ListAppliedRequest {
   const { objects, page_token: afterId, source } = decodeRequest(tables.ListAppliedRequest, bytes).values;
   if (objects.length > 0) {
@@ -49,10 +55,9 @@ export function parseSetApplied(bytes: Uint8Array): SetAppliedRequest {
   return { source: checkedSource(source), records: records.map(({ values }, i) => objectOf(`records[${i}]`, values)) };
 }
 
-/** Returns the namespace after which the page begins. */
-export function parseListKeyNamespaces(bytes: Uint8Array): string {
-  const after = decodeRequest(tables.ListKeyNamespacesRequest, bytes).values.after_namespace;
-  return after && checkedNamespace('after_namespace', after);
+export function parseListKeyNamespaces(bytes: Uint8Array): ListKeyNamespacesRequest {
+  const { after_namespace: after, of_locks: ofLocks } = decodeRequest(tables.ListKeyNamespacesRequest, bytes).values;
+  return { after: after && checkedNamespace('after_namespace', after), kind: ofLocks ? 'lock' : 'key' };
 }
 
 function checkedSource(source: string): string {

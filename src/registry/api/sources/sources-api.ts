@@ -8,7 +8,8 @@ import {
   countApplied,
   encodeAppliedCommand,
 } from '../../../core/state-machine/tables/applied-table.ts';
-import { configKeysIn, configScope, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { configKeysIn, configNamespaces, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { lockNamespaces, locksIn, lockTableName } from '../../../core/state-machine/tables/lock-table.ts';
 import { callerRuleOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import {
   appliedLimits,
@@ -30,7 +31,7 @@ import { readHeader, writeHeader } from '../fresh-state.ts';
 import { tableChange } from '../table-change.ts';
 import type { Caller, Header } from '../types.ts';
 import { visibleRecords } from '../visible-records.ts';
-import type { ListAppliedRequest, SetAppliedRequest } from './parse-sources.ts';
+import type { ListAppliedRequest, ListKeyNamespacesRequest, SetAppliedRequest } from './parse-sources.ts';
 
 interface SourcesParts {
   readonly access: Access;
@@ -47,6 +48,8 @@ interface NamespacePage {
   readonly namespaces: readonly string[];
   readonly more: boolean;
 }
+
+type Named = { readonly key: string } | { readonly name: string };
 
 /** The method that changes an object. Any other policy is set with SetPolicy. */
 const changedBy: Partial<Readonly<Record<ObjectKind, GuardedMethod>>> = {
@@ -109,16 +112,19 @@ export class SourcesApi {
     });
   }
 
-  listKeyNamespaces(after: string, caller: Caller): Promise<NamespacePage & { readonly header: Header }> {
+  listKeyNamespaces(
+    { after, kind }: ListKeyNamespacesRequest,
+    caller: Caller,
+  ): Promise<NamespacePage & { readonly header: Header }> {
     const { access, replica } = this.#parts;
     return this.#read('ListKeyNamespaces', caller, (): NamespacePage => {
-      const table = replica.state.table(configTableName);
-      const start = configScope('');
-      const later = table.scopes().filter((scope) => scope.startsWith(start) && scope > configScope(after));
+      const table = replica.state.table(kind === 'key' ? configTableName : lockTableName);
+      const all = kind === 'key' ? configNamespaces(table.scopes()) : lockNamespaces(table);
       const namespaces: string[] = [];
-      for (const namespace of later.sort().map((scope) => scope.slice(start.length))) {
-        const read = (prefix: string) => configKeysIn(table, namespace, prefix, '');
-        const [first] = visibleRecords(access, caller, { namespace, prefix: '', kind: 'key', read, nameOf });
+      for (const namespace of all.filter((each) => each > after).sort()) {
+        const read = (prefix: string): Iterable<Named> =>
+          (kind === 'key' ? configKeysIn : locksIn)(table, namespace, prefix, '');
+        const [first] = visibleRecords(access, caller, { namespace, prefix: '', kind, read, nameOf });
         if (first === undefined) continue;
         if (namespaces.length === apiLimits.listPageSizeMax) return { namespaces, more: true };
         namespaces.push(namespace);
@@ -170,8 +176,8 @@ export class SourcesApi {
   }
 }
 
-function nameOf({ key }: { readonly key: string }): string {
-  return key;
+function nameOf(record: Named): string {
+  return 'key' in record ? record.key : record.name;
 }
 
 function idOf(object: ObjectName): string {

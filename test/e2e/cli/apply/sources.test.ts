@@ -2,6 +2,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, inject, it } from 'vitest';
+import { startCli } from '../../../kit/support/cli/run-cli.ts';
 import { cliWith } from '../steady-cli.ts';
 import { ApplyMember } from './apply-member.ts';
 
@@ -200,6 +201,36 @@ it('changes nothing if the cluster would reject a part', async () => {
     expect([exitCode, stderr]).toEqual([2, expect.stringContaining(message)]);
   }
   expect(await member.revision()).toBe(before);
+});
+
+it('says what is left after Ctrl-C, and frees its lock', async () => {
+  const file = member.scratch.file('cancelled.yaml');
+  writeFileSync(file, 'settings: { a: 1, b: 2 }');
+  const run = startCli('apply', '-f', file, ...pruning('cancelled').split(' '), '--server', member.address);
+  run.interrupt();
+  expect([await run.exitCode, run.stderr()]).toEqual([130, expect.stringMatching(/2 not applied\n.*interrupted/)]);
+  expect((await member.client.listLocks({ namespace: 'cancelled' })).locks).toEqual([]);
+});
+
+it('takes the files of a shell pattern, and says if they override -n', async () => {
+  const files = ['a', 'b'].map((name) => member.scratch.file(`pattern-${name}.yaml`));
+  for (const [i, file] of files.entries()) writeFileSync(file, `namespace: named\nsettings: { k${i}: 1 }`);
+  const { stderr } = await member.must(`apply -f ${files.join(' ')} -n other`);
+  expect(stderr).toMatch(/no object is in other.* named\n2 created/);
+});
+
+it('blames an empty --namespace, not the file', async () => {
+  const { exitCode, stderr } = await cliWith(base, 'apply', '-f', '-', '--namespace', '', '--server', member.address);
+  expect([exitCode, stderr]).toEqual([2, expect.stringContaining('--namespace')]);
+});
+
+it('warns in `check` of an empty file, which --prune rejects', async () => {
+  const folder = member.scratch.file('blank');
+  mkdirSync(folder);
+  writeFileSync(`${folder}/a.yaml`, base);
+  writeFileSync(`${folder}/b.yaml`, '# nothing');
+  const { stderr, stdout } = await member.must(`check ${folder}`);
+  expect(stdout + stderr).toMatch(/b\.yaml.*--prune` rejects/);
 });
 
 it('lets two runs of a source take turns, with thousands of objects, through each member', async () => {
