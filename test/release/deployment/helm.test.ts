@@ -211,7 +211,7 @@ describe.skipIf(!canRunHelm)('Helm 3 with cert-manager, on one node, with any us
     site.startCertManager();
     expect(await site.run(`${install} --wait\n${status}`)).toContain('its only member answers');
     const keys = await site.pods('{.spec.volumes[*].projected.sources[*].secret.items[*].key}');
-    expect(keys).toEqual(['tls.crt tls.key ca.crt ca.crt']);
+    expect(keys).toEqual(['tls.crt tls.key ca.crt ca.crt issuer.pem']);
   });
 
   it('lets the administrator in, and grows to three', async () => {
