@@ -10,6 +10,7 @@ import {
   isOnCommandLine,
   namedContext,
   overrideNote,
+  unusedLoginNote,
   unknownContext,
 } from './chosen-cluster.ts';
 import type { StoredLogin } from './stored-login.ts';
@@ -174,6 +175,6 @@ function contextFields({ name, servers, namespace = 'default', tls, tokenFile }:
 }
 
 function noteOverride(command: Command, io: CliIo): void {
-  const note = overrideNote(command, io.environment);
+  const note = overrideNote(command, io.environment) ?? unusedLoginNote(io.environment);
   if (note !== undefined) outputOf(command, io).message(note);
 }

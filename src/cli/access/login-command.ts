@@ -193,7 +193,8 @@ async function givenToken(
   if (/^[!-~]+$/.test(token)) return token;
   const hint = 'type or paste the token alone, or give a file: `rollcall login < FILE`';
   if (token !== '') throw new CliError(exitCodes.usage, 'the input is not a valid token', hint);
-  throw new CliError(exitCodes.usage, 'no token was given', `${hint}; if the cluster needs none, add --no-token`);
+  const others = 'if the cluster needs none, add --no-token; for its company login, add --method oidc';
+  throw new CliError(exitCodes.usage, 'no token was given', `${hint}; ${others}`);
 }
 
 async function tokenOnInput(io: CliIo, output: Output): Promise<string> {

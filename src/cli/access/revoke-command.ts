@@ -1,10 +1,11 @@
 import { X509Certificate } from 'node:crypto';
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { normalSerial } from '../../domain/security/certificate-serial.ts';
 import { clientIn } from '../../domain/security/certificate-names.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
+import { single } from '../values.ts';
 import { formatDateTime } from './credential-text.ts';
 
 interface Flags {
@@ -33,9 +34,15 @@ export function addRevokeCommands(certs: Command, io: CliIo): void {
         'ends their streams. Certificates that are issued later work. Needs the admin permission.',
     )
     .argument('[name]', 'the client, as in cert:NAME; not needed with --file')
-    .addOption(new Option('--file <file>', 'revoke only this certificate').conflicts(['serial', 'except']))
-    .addOption(new Option('--serial <hex>', 'revoke only the certificate with this serial number').conflicts('except'))
-    .addOption(new Option('--except <file>', 'keep this certificate valid').conflicts('undo'))
+    .addOption(
+      new Option('--file <file>', 'revoke only this certificate').argParser(single).conflicts(['serial', 'except']),
+    )
+    .addOption(
+      new Option('--serial <hex>', 'revoke only the certificate with this serial number')
+        .argParser(single)
+        .conflicts('except'),
+    )
+    .addOption(new Option('--except <file>', 'keep this certificate valid').argParser(onlyException).conflicts('undo'))
     .option('--undo', 'remove the revocation of this certificate, or of the whole name')
     .option('--force', 'with --undo: make every certificate of the name valid again')
     .addHelpText('after', examples)
@@ -46,6 +53,11 @@ export function addRevokeCommands(certs: Command, io: CliIo): void {
     .description('Lists the revoked client certificates. Needs the admin permission.')
     .addHelpText('after', '\nExamples:\n  rollcall certs revoked')
     .action((_flags: object, command: Command) => list(contextOf(command, io)));
+}
+
+function onlyException(file: string, before: string | undefined): string {
+  if (before === undefined || before === file) return file;
+  throw new InvalidArgumentError('only one can be kept; revoke each leaked certificate with --file instead.');
 }
 
 async function revoke(context: CliContext, given: string | undefined, flags: Flags): Promise<void> {

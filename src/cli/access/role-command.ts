@@ -99,6 +99,7 @@ Examples:
       const changed = await withRetryNotices(context, (client) => client.access.putRole(value));
       context.output.message(changed ? `role ${name} is set` : `role ${name} is unchanged`);
       for (const { key, lock } of value.rules) noteNamespace(key ?? lock, context);
+      noteDefaultNamespace(value.rules, context);
       if (value.rules.length === 0) context.output.message('warning: it allows nothing; add permissions with --allow');
       if (value.identities.length === 0) context.output.message('warning: nobody has it; name identities with --for');
     });
@@ -109,6 +110,15 @@ function noteNamespace(name: string | undefined, { namespace, output }: CliConte
   const [, given] = /^([^/*]+)\//.exec(name ?? '') ?? [];
   if (given === undefined || given === namespace) return;
   output.message(`note: ${name} is in namespace ${given}; for namespace ${namespace} write ${namespace}/${name}`);
+}
+
+/** Released versions ignore --namespace here, so a rule cannot follow it. */
+function noteDefaultNamespace(rules: readonly Rule[], { namespace, output }: CliContext): void {
+  const plain = rules.map(({ service }) => service).find((name) => name && name !== '*' && !name.includes('/'));
+  if (plain === undefined || namespace === 'default') return;
+  output.message(
+    `note: in a rule, ${plain} means default/${plain}; for namespace ${namespace} write ${namespace}/${plain}`,
+  );
 }
 
 async function showRoles(context: CliContext): Promise<void> {

@@ -47,6 +47,7 @@ const commands: readonly (readonly [words: RegExp, hint: string])[] = [
   [/^logs?\b/, 'Rollcall keeps no logs of services; see `rollcall history SERVICE` and `rollcall problems`'],
   [/^(config )?(use-context|use|ctx)\b/, 'switch with `rollcall context use NAME`'],
   [/^(config )?(get-contexts|get-clusters|view)\b/, 'list your clusters with `rollcall context list`'],
+  [/^(context rename|(config )?rename-context)\b/, 'log in under the new name, and run `rollcall context remove OLD`'],
   [/^(config )?current-context\b/, 'print it with `rollcall context current`'],
   [/^(config )?set-context\b/, 'change the default namespace with `rollcall context set --namespace NAMESPACE`'],
   [/^(config )?delete-(context|cluster)\b/, 'remove it with `rollcall context remove NAME`'],

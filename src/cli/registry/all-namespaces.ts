@@ -122,3 +122,8 @@ export function namespaceColumns<T>({ allNamespaces }: CliContext, cell: (row: T
 export function namespaceCells({ allNamespaces }: CliContext, text: string): readonly string[] {
   return allNamespaces === true ? [text] : [];
 }
+
+/** The end of a message that nothing was found, since a context may have chosen the namespace. */
+export function inNamespace(namespace: string): string {
+  return namespace === 'default' ? '' : ` in namespace ${namespace}`;
+}

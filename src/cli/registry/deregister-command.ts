@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
 import type { CliIo } from '../context.ts';
+import { inNamespace } from './all-namespaces.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
 import { checkGivenService } from './instance-options.ts';
 import { originsOf } from '../sync/copy-notes.ts';
@@ -56,6 +57,6 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
       if (output.format === 'json') {
         await output.json('rollcall.deregister.v1', { namespace, service, id, existed, ...writtenBy(header) });
       } else if (existed) await output.lines([`deregistered ${service}/${id}: revision ${header.revision}`]);
-      if (!existed) output.message(`${service}/${id} was not registered; nothing changed`);
+      if (!existed) output.message(`${service}/${id} was not registered; nothing changed${inNamespace(namespace)}`);
     });
 }

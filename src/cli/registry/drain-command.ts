@@ -10,6 +10,7 @@ import { printCallers } from './map-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
 import { coveredText, selectorOption } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { inNamespace } from './all-namespaces.ts';
 import { originsOf } from '../sync/copy-notes.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -197,7 +198,7 @@ async function end(
   if (output.format === 'json') {
     await output.json('rollcall.undrain.v1', { namespace, service, selector, existed, ...writtenBy(header) });
   } else if (existed) await output.lines([`ended the drain of ${covered}: revision ${header.revision}`]);
-  if (!existed) output.message(`there was no drain of ${covered}; nothing changed`);
+  if (!existed) output.message(`there was no drain of ${covered}; nothing changed${inNamespace(namespace)}`);
   if ('host' in selector && (await isWholeHostDrained(client, selector.host))) {
     const undo = `\`rollcall drain ${selectorOption(selector)} --undo\``;
     output.message(`the whole host is still drained, until ${undo}`);

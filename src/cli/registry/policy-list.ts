@@ -4,7 +4,7 @@ import type { PolicySet, TrafficPolicy } from '../../client/types.ts';
 import type { CliContext } from '../context.ts';
 import { tableLines } from '../output/output.ts';
 import { changedByText } from '../../format/route-text.ts';
-import { namespaceCells } from './all-namespaces.ts';
+import { inNamespace, namespaceCells } from './all-namespaces.ts';
 import { writtenBy } from '../output/written-by.ts';
 
 /** One kind of policy, as its command shows it. */
@@ -52,19 +52,21 @@ export async function showPolicySet(
     await output.json('rollcall.policy-set.v1', { namespace, service, existed, endedGuard, ...writtenBy(header) });
   } else if (what !== '') await output.lines([`set the ${noun} of ${service} to ${what}: revision ${header.revision}`]);
   else if (existed) await output.lines([`removed the ${noun} of ${service}: revision ${header.revision}`]);
-  else output.message(`${service} had no ${noun}; nothing changed`);
+  else output.message(`${service} had no ${noun}; nothing changed${inNamespace(namespace)}`);
 }
 
 type Named = Pick<TrafficPolicy, 'namespace' | 'service'>;
 
 /** After `list`, only those of the command's namespace. */
 export function inListedNamespace<T extends Named>(context: CliContext, all: readonly T[]): readonly T[] {
-  if (context.ownNamespace !== true) return all;
-  const own = all.filter(({ namespace }) => namespace === context.namespace);
-  if (own.length < all.length && context.output.format === 'table') {
-    context.output.message(`other namespaces have ${all.length - own.length}: add -A`);
+  const { allNamespaces, namespace, namespaceGiven, output, ownNamespace } = context;
+  const own = all.filter((each) => each.namespace === namespace);
+  if (own.length < all.length && output.format === 'table') {
+    if (ownNamespace) output.message(`other namespaces have ${all.length - own.length}: add -A`);
+    else if (namespaceGiven && !allNamespaces)
+      output.message(`note: these are all namespaces; add "list" for only ${namespace}`);
   }
-  return own;
+  return ownNamespace ? own : all;
 }
 
 /** The service, and with --all-namespaces its namespace in a column before it. */

@@ -21,7 +21,7 @@ export interface Person {
 
 type Tokens = oidc.TokenEndpointResponse & Pick<oidc.TokenEndpointResponseHelpers, 'claims'>;
 
-const responseSecondsMax = 4;
+const responseSecondsMax = 8;
 /** The provider may spend a refresh token however late it responds, and only its response has the next one. */
 const renewalSecondsMax = 120;
 const responseBytesMax = 1024 * 1024;

@@ -25,6 +25,7 @@ interface Login extends LoginJson {
 
 /** The window event dispatched when the user or their groups change. */
 export const signedIn = 'rollcall-signed-in';
+const storageLagMsMax = 2_000;
 const renewAgainMs = 5_000;
 /** A request takes time to arrive. */
 const marginMs = 1_000;
@@ -122,7 +123,7 @@ async function finishLogin(query: string): Promise<void> {
 async function renewInOneTab(): Promise<Error | undefined> {
   try {
     // A provider may accept its refresh token only once. Browsers have no locks over plain HTTP.
-    await ('locks' in navigator ? navigator.locks.request('rollcall-login', renew) : renew());
+    await ('locks' in navigator ? renewWithLock() : renew());
     renewing = undefined;
     return undefined;
   } catch (error) {
@@ -130,6 +131,18 @@ async function renewInOneTab(): Promise<Error | undefined> {
     // With the status 400, a stream would give up.
     return new RejectedError({ status: 503, detail: `The login cannot be renewed: ${(error as Error).message}` });
   }
+}
+
+/** Another tab may get the lock before its copy of the storage has the new renewal, so the lock is kept for longer. */
+function renewWithLock(): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const hold = async (): Promise<void> => {
+      const before = login.value?.renewal;
+      await renew().then(resolve, reject);
+      if (login.value?.renewal !== before) await new Promise((release) => setTimeout(release, storageLagMsMax));
+    };
+    navigator.locks.request('rollcall-login', hold).catch(reject);
+  });
 }
 
 async function renew(): Promise<void> {

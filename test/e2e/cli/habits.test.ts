@@ -77,6 +77,19 @@ describe('--all-namespaces', () => {
   });
 });
 
+it.each([
+  [
+    'role set plain --allow read=web --for cert:web -n shop',
+    'web means default/web; for namespace shop write shop/web',
+  ],
+  ['route -n shop', 'these are all namespaces'],
+  ['deregister web --id a -n shop', 'nothing changed in namespace shop'],
+  ['drain remove web --id a -n shop', 'nothing changed in namespace shop'],
+  ['route remove web -n shop', 'nothing changed in namespace shop'],
+])('%s names the namespace', async (line, note) => {
+  expect((await typed(line)).stderr).toContain(note);
+});
+
 it('namespaces include those with only settings or policies', async () => {
   expect(await cells('namespaces -o name')).toEqual(['default', 'routed', 'settings', 'shop']);
 });

@@ -129,6 +129,8 @@ it.each([
   [['--file', filesIn(own('operator')).key], 'holds no certificate'],
   [['web', '--serial', 'xyz'], 'hex digits'],
   [['web', '--serial', ''], '--serial is empty'],
+  [['web', '--serial', '01', '--serial', '02'], 'run the command once for each'],
+  [['web', '--except', 'a.crt', '--except', 'b.crt'], 'only one can be kept'],
   [['web*'], 'must be 1 to 64'],
 ])('rejects %j', async (args, message) => {
   const { exitCode, stderr } = await operator('certs', 'revoke', ...args);
