@@ -1,5 +1,6 @@
 // Keeps the token of a company login valid. The folder of its context has a file for that.
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CredentialOrders, Login } from '../../client/admin/credential-orders.ts';
@@ -123,11 +124,25 @@ async function renewIfDue(login: StoredLogin, timeoutMs: number): Promise<void> 
     await sleep(lockPollMs);
     return renewIfDue(login, timeoutMs);
   }
+  const resumeSignals = deferSignals();
   try {
     if (renewalOf(login)?.renewal === known.renewal) await renew(login, known, timeoutMs);
   } finally {
     rmSync(lock, { force: true });
+    resumeSignals();
   }
+}
+
+/** A renewal that is not stored may end the login. A second signal still ends the command at once. */
+function deferSignals(): () => void {
+  const unhandled = (['SIGINT', 'SIGTERM'] as const).filter((signal) => process.listenerCount(signal) === 0);
+  let received: NodeJS.Signals | undefined;
+  const defer = (signal: NodeJS.Signals): void => void (received = signal);
+  for (const signal of unhandled) process.once(signal, defer);
+  return () => {
+    for (const signal of unhandled) process.off(signal, defer);
+    if (received !== undefined) process.kill(process.pid, received);
+  };
 }
 
 async function renew(login: StoredLogin, known: Renewal, timeoutMs: number): Promise<void> {
@@ -147,14 +162,24 @@ async function renew(login: StoredLogin, known: Renewal, timeoutMs: number): Pro
 /** A provider may accept its refresh token only once, and two commands may reach different members. */
 function tryLock(path: string): boolean {
   try {
-    writeFileSync(path, String(process.pid), { flag: 'wx' });
+    writeFileSync(path, `${process.pid} ${hostname()}`, { flag: 'wx' });
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     // Its command may have been killed.
     const ageMs = Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now());
-    if (Math.abs(ageMs) > attemptTimeoutMs) rmSync(path, { force: true });
+    if (Math.abs(ageMs) > attemptTimeoutMs || isHolderGone(path)) rmSync(path, { force: true });
     return false;
+  }
+}
+
+function isHolderGone(lock: string): boolean {
+  try {
+    const [pid, host] = readFileSync(lock, 'utf8').split(' ');
+    if (host === hostname()) process.kill(Number(pid), 0);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
   }
 }
 

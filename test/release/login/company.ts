@@ -45,12 +45,13 @@ export async function startCompany() {
   const [callbackPort = 0] = await freePorts(1);
   /** By account; absent: blocked. */
   const groups = new Map<string, string[]>();
-  const outage = { isOn: false };
+  const outage = { isOn: false, onToken: (): void => undefined };
   const running = () => members.filter(({ id }) => cluster.isRunning(id));
   const [proxy, proxyUrl] = await listen(proxyTo(() => running().map(({ web }) => web)));
-  const [server, issuer] = await listen((incoming, response) =>
-    outage.isOn ? incoming.socket.destroy() : provider(incoming, response),
-  );
+  const [server, issuer] = await listen((incoming, response) => {
+    if (incoming.url === '/token') outage.onToken();
+    return outage.isOn ? incoming.socket.destroy() : provider(incoming, response);
+  });
   const ui = `${proxyUrl}/rollcall/ui/`;
   // By its default, name and groups are only in the user info.
   const provider = new Provider(issuer, {

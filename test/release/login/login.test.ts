@@ -175,6 +175,20 @@ describe.skipIf(!hasBrowser)('the command line', () => {
     await watch.says('after');
   });
 
+  it('stores a renewal that Ctrl-C interrupts', async () => {
+    const { environment, own, token } = await logIn('judy');
+    const first = token();
+    await expect.poll(async () => (await withToken(first, 'services')).text, eventually).toContain('has expired');
+    const command = new RollcallProcess(['whoami'], environment);
+    company.outage.onToken = () => {
+      company.outage.onToken = () => undefined;
+      command.signal('SIGINT');
+    };
+    await command.exitCode;
+    expect([command.process.signalCode, token() === first]).toEqual(['SIGINT', false]);
+    expect((await own('whoami')).text).toContain('user:judy');
+  });
+
   it('leaves members and certificates working while the provider is down', async () => {
     const { own } = await logIn('frank');
     company.outage.isOn = true;
