@@ -13,13 +13,15 @@ import { EtcdCluster } from './failover/etcd-cluster.ts';
 import type { MeasuredCluster } from './failover/measured-cluster.ts';
 import { RollcallCluster } from './failover/rollcall-cluster.ts';
 
-const groups = [...new Set(rateRows.map(({ group }) => group)), 'memory', 'start', 'restart'];
+const groups = [...new Set(rateRows.map(({ group }) => group)), 'memory', 'services', 'start', 'restart'];
 const help = `Usage: npm run bench -- [cluster] [options]    (after npm run build; needs Linux and Go 1.26)
 
   --peer etcd     measures three members of etcd too, in alternating rounds
   --quick         2 rounds of 0.7 s; one round for rows that need a filled cluster
   --rows A,B      only these: ${groups.join(', ')};
-                  memory includes the idle processor time and the time to load the instances
+                  sessions includes the latency of a write;
+                  memory includes the idle processor time and the time to load the instances;
+                  services is that load and memory with 100,000 services of one instance
   --million       also memory and a restart after SIGTERM with a million instances, in one round
   --rounds N      rounds of each store (default 5)
   --seconds N     duration of each throughput test, and of its warm-up (default 3);
@@ -136,6 +138,7 @@ if (rates.length > 0 || chosen.has('start') || chosen.has('memory')) {
       await round.idle();
     }
     for (const row of rates) await round.rate(row);
+    if (chosen.has('sessions')) await round.latency();
   });
 }
 if (chosen.has('memory') || chosen.has('restart')) {
@@ -147,6 +150,14 @@ if (chosen.has('memory') || chosen.has('restart')) {
     // Kill first, so that the restart cannot use files left by a clean shutdown.
     await round.restart('SIGKILL');
     await round.restart('SIGTERM');
+  });
+}
+if (chosen.has('services')) {
+  await alternate(values.quick ? 1 : rounds, async (round) => {
+    const services = Math.min(instances, 100_000);
+    await round.start(false);
+    await round.fill(services, services);
+    await round.memory();
   });
 }
 if (values.million) {

@@ -11,7 +11,16 @@ import { usageOf } from './member-figures.ts';
 export interface Job {
   /** The name of the cluster. */
   readonly store: string;
-  readonly kind: 'register' | 'session' | 'stale' | 'linearizable' | 'watch' | 'keep-alive' | 'fill' | 'await';
+  readonly kind:
+    | 'register'
+    | 'session'
+    | 'paced'
+    | 'stale'
+    | 'linearizable'
+    | 'watch'
+    | 'keep-alive'
+    | 'fill'
+    | 'await';
   /** Assigned to connections round-robin. Single writes go to the first address. */
   readonly addresses: readonly string[];
   readonly connections?: number;
@@ -19,6 +28,10 @@ export interface Job {
   readonly lanes?: number;
   /** The number of instances that `fill` writes, or that `await` expects. */
   readonly instances?: number;
+  /** The number of services over which `fill` spreads them. */
+  readonly services?: number;
+  /** The writes a second of `paced`. */
+  readonly rate?: number;
   readonly warmMs?: number;
   readonly measuredMs?: number;
 }
@@ -29,6 +42,8 @@ export interface JobResult {
   readonly seconds: number;
   readonly serversCpuMs: number;
   readonly clientCpuMs: number;
+  /** The median and the 99th percentile. Only `paced` measures them. */
+  readonly latenciesMs: readonly number[];
 }
 
 /** Leaves time to write a million instances on a slow machine. */
@@ -69,9 +84,10 @@ export async function runJob(
     const before = await nextLine();
     onBegin?.();
     const after = await nextLine();
-    const [operations = 0, seconds = 0] = after.line.split(' ').map(Number);
+    const [operations = 0, seconds = 0, ...latencies] = after.line.split(' ').map(Number);
     const clientCpuMs = after.client - before.client;
-    return { operations, seconds, serversCpuMs: after.servers - before.servers, clientCpuMs };
+    const latenciesMs = latencies.map((each) => each * 1_000);
+    return { operations, seconds, serversCpuMs: after.servers - before.servers, clientCpuMs, latenciesMs };
   } finally {
     child.stdin.destroy();
     await gone;

@@ -1,7 +1,7 @@
 import { must } from '../../../src/base/assert.ts';
 import { sleep } from '../../../test/kit/processes/process-cluster.ts';
 import type { MeasuredCluster } from '../failover/measured-cluster.ts';
-import { type Usage, usageOf } from './member-figures.ts';
+import { memoryMibOf, type Usage, usageOf } from './member-figures.ts';
 import { type Job, runJob } from './load-client.ts';
 import { figure, type Sample } from './table.ts';
 
@@ -45,6 +45,7 @@ export const rateRows: readonly RateRow[] = [
 ];
 
 const catchUpMs = 120_000;
+const usualServices = 1_000;
 
 /** Measures one new cluster. The caller must stop the cluster. */
 export class BenchRound {
@@ -52,6 +53,9 @@ export class BenchRound {
   readonly #options: RoundOptions;
   readonly #ids: readonly string[];
   #instances = 0;
+  #content = '0 instances';
+  /** Registrations a second in sessions at the leader. */
+  #writeRateMax = 0;
   /** Members that have answered calls. */
   readonly #warm = new Set<string>();
 
@@ -74,6 +78,7 @@ export class BenchRound {
     for (const id of ids) this.#warm.add(id);
     const job = { ...this.#target(ids), kind, connections, lanes, warmMs, measuredMs };
     const result = await runJob(program, job, () => this.#total(this.#ids, 'cpuMs'));
+    if (kind === 'session' && at === 'the leader') this.#writeRateMax = result.operations / result.seconds;
     this.#report(`${title}, ${figure(connections)}x${lanes} at ${at}`, {
       unit: '/s',
       value: result.operations / result.seconds,
@@ -82,12 +87,32 @@ export class BenchRound {
     });
   }
 
-  async fill(instances: number): Promise<void> {
+  /** Call it after the rows with sessions, whose rate it halves. */
+  async latency(): Promise<void> {
+    const { program, measuredMs } = this.#options;
     const target = this.#target((await this.#leaderFirst()).slice(0, 1));
-    const job = { ...target, kind: 'fill', connections: 1, lanes: 8, instances } as const;
+    const load = { connections: 10, lanes: 10, rate: Math.ceil(this.#writeRateMax / 2), warmMs: 1_000, measuredMs };
+    const { latenciesMs } = await runJob(program, { ...target, ...load, kind: 'paced' }, () => 0);
+    for (const [i, name] of ['median', '99th percentile'].entries()) {
+      this.#report(`latency of a write at half the rate of 10x10, ${name}`, { unit: 'ms', value: latenciesMs[i] ?? 0 });
+    }
+  }
+
+  /** @param services As many as instances, or by default 1,000. */
+  async fill(instances: number, services?: number): Promise<void> {
+    const target = this.#target((await this.#leaderFirst()).slice(0, 1));
+    const job = {
+      ...target,
+      kind: 'fill',
+      connections: 1,
+      lanes: 8,
+      instances,
+      services: services ?? usualServices,
+    } as const;
     const { seconds, serversCpuMs } = await runJob(this.#options.program, job, () => this.#total(this.#ids, 'cpuMs'));
     const figures = { unit: 'ms', value: seconds * 1_000, serversUs: serversCpuMs * 1_000 } as const;
-    this.#report(`load of ${figure(instances)} instances in batches`, figures);
+    this.#content = `${figure(instances)} ${services === undefined ? 'instances' : 'services of one instance'}`;
+    this.#report(`load of ${this.#content} in batches`, figures);
     this.#instances = instances;
     await this.#cluster.settled(catchUpMs);
   }
@@ -95,7 +120,10 @@ export class BenchRound {
   async memory(): Promise<void> {
     await sleep(this.#options.restMs);
     const value = this.#total(this.#ids, 'rssMib') / this.#ids.length;
-    this.#report(`memory of a member, ${figure(this.#instances)} instances`, { unit: 'MiB', value });
+    this.#report(`memory of a member, ${this.#content}`, { unit: 'MiB', value });
+    if (this.#instances === 0) return;
+    const peaks = this.#ids.map((id) => memoryMibOf(must(this.#cluster.pidOf(id), 'a process'), 'VmHWM'));
+    this.#report(`peak memory of a member, ${this.#content}`, { unit: 'MiB', value: Math.max(...peaks) });
   }
 
   /** Call it after `memory`, whose rest lets the members finish their start. */
@@ -113,7 +141,7 @@ export class BenchRound {
     await this.#cluster.kill(follower, signal);
     const stopMs = performance.now() - signalMs;
     const start = await this.#timeStart([follower]);
-    this.#report(`restart after ${signal}, ${figure(this.#instances)} instances`, {
+    this.#report(`restart after ${signal}, ${this.#content}`, {
       ...start,
       value: stopMs + start.value,
     });

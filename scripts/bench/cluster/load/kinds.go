@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 var kinds = map[string]func(job, store) int{
 	"register":     registrations,
 	"session":      sessions,
+	"paced":        pacedSessions,
 	"stale":        func(j job, s store) int { return reads(j, s, true) },
 	"linearizable": func(j job, s store) int { return reads(j, s, false) },
 	"watch":        changes,
@@ -25,7 +27,8 @@ var kinds = map[string]func(job, store) int{
 }
 
 const (
-	smallService = "small"
+	smallService  = "small"
+	usualServices = 1000
 	// An etcd transaction allows at most 128 operations.
 	instancesPerWrite = 100
 	// Rollcall confirms renewals with its next heartbeat. With few leases, the row would only count heartbeats.
@@ -39,7 +42,7 @@ var smallIDs = []string{"first", "second", "third"}
 var ownName = fmt.Sprintf("job-%07d", os.Getpid())
 var lastNumber atomic.Int64
 
-func newInstance() instance { return numbered(ownName, int(lastNumber.Add(1))) }
+func newInstance() instance { return numbered(ownName, int(lastNumber.Add(1)), usualServices) }
 
 func registrations(j job, s store) int {
 	return j.repeatInLanes(func(c connection) func() {
@@ -52,6 +55,39 @@ func sessions(j job, s store) int {
 		write := s.session(c)
 		return func() { write(newInstance()) }
 	})
+}
+
+// pacedSessions writes at a fixed rate. A latency begins when its write is due, so that a stall counts in full.
+func pacedSessions(j job, s store) int {
+	warm, count := j.Rate*j.WarmMs/1000, max(1, j.Rate*j.MeasuredMs/1000)
+	latencies := make([]time.Duration, warm+count)
+	due := make(chan int, len(latencies))
+	var start time.Time
+	dueAt := func(n int) time.Time { return start.Add(time.Duration(n) * time.Second / time.Duration(j.Rate)) }
+	var lanes sync.WaitGroup
+	j.eachLane(func(c connection) {
+		write := s.session(c)
+		lanes.Go(func() {
+			for n := range due {
+				write(newInstance())
+				latencies[n] = time.Since(dueAt(n))
+			}
+		})
+	})
+	start = time.Now()
+	for n := range latencies {
+		if n == warm {
+			begin()
+		}
+		time.Sleep(time.Until(dueAt(n)))
+		due <- n
+	}
+	close(due)
+	lanes.Wait()
+	measured := latencies[warm:]
+	slices.Sort(measured)
+	medianLatency, highLatency = measured[count/2], measured[count*99/100]
+	return count
 }
 
 func putSmallService(j job, s store) {
@@ -143,7 +179,7 @@ func fill(j job, s store) int {
 			}
 			var all []instance
 			for n := first; n < min(first+instancesPerWrite, j.Instances); n++ {
-				all = append(all, numbered("filled", n))
+				all = append(all, numbered("filled", n, j.Services))
 			}
 			for err := s.registerAll(c, all); err != nil; err = s.registerAll(c, all) {
 				pauseAfter(err)

@@ -20,6 +20,7 @@ type job struct {
 	Store, Kind                   string
 	Addresses                     []string
 	Connections, Lanes, Instances int
+	Services, Rate                int
 	WarmMs, MeasuredMs            int
 }
 
@@ -90,6 +91,9 @@ func (j job) repeatInLanes(prepare func(c connection) func()) int {
 
 var began time.Time
 
+// The median and the 99th percentile, for the jobs that measure them.
+var medianLatency, highLatency time.Duration
+
 func begin() {
 	began = time.Now()
 	fmt.Println("begun")
@@ -102,7 +106,7 @@ func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &j))
 	go func() {
 		operations := kinds[j.Kind](j, map[string]store{"Rollcall": rollcall{}, "etcd": etcd{}}[j.Store])
-		fmt.Println(operations, time.Since(began).Seconds())
+		fmt.Println(operations, time.Since(began).Seconds(), medianLatency.Seconds(), highLatency.Seconds())
 	}()
 	_, err := io.Copy(io.Discard, os.Stdin)
 	check(err)

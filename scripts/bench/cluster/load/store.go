@@ -53,7 +53,7 @@ func instanceOf(service, id string, n int) instance {
 
 func versionOf(n int) string { return fmt.Sprintf("1.0.%d", n) }
 
-// numbered spreads instances over 1,000 services. Each prefix has ids of its own.
-func numbered(prefix string, n int) instance {
-	return instanceOf(fmt.Sprintf("service-%04d", n%1000), fmt.Sprintf("%s-%08x", prefix, n), n)
+// numbered spreads instances over services. Each prefix has ids of its own.
+func numbered(prefix string, n, services int) instance {
+	return instanceOf(fmt.Sprintf("service-%04d", n%services), fmt.Sprintf("%s-%08x", prefix, n), n)
 }
