@@ -7,7 +7,8 @@ import type { LogLine } from '../replica-log.ts';
 import { type Allocator, tuneAllocator } from './allocator.ts';
 import { chooseBudget, type MemorySetting } from './budget.ts';
 import { containerLimit } from './container-limit.ts';
-import { type Heap, HeapLimiter, threadHeap } from './heap-limiter.ts';
+import { HeapLimiter, threadHeap } from './heap-limiter.ts';
+import { IdleRelease, type IdleSources } from './idle-release.ts';
 import { memoryShares } from './shares.ts';
 
 /** Measured: the most that a busy member needs beside the live objects and buffers of its serving thread. */
@@ -29,14 +30,16 @@ export function openMemory(setting: MemorySetting, clock: Clock, log: (line: Log
   log(line);
   const machineBytes = totalmem();
   const resident = (): number => residentBytes() + (bytes === Infinity ? 0 : allowanceBytes);
-  const sources = { heap: threadHeap, resident, allocator: tuneAllocator(), machineBytes };
+  const sources = { heap: threadHeap, resident, allocator: tuneAllocator(), machineBytes, busyMs };
   return new ProcessMemory(setting === 'off' ? undefined : bytes, clock, sources);
 }
 
-export interface MemorySources {
-  readonly heap: Heap;
+function busyMs(): number {
+  return performance.eventLoopUtilization().active;
+}
+
+export interface MemorySources extends IdleSources {
   readonly resident: () => number;
-  readonly allocator: Allocator | undefined;
   readonly machineBytes: number;
 }
 
@@ -52,6 +55,7 @@ export class ProcessMemory implements MemoryGauge, FreeMemory {
   readonly #clock: Clock;
   readonly #sources: MemorySources;
   readonly #limiter: HeapLimiter;
+  readonly #release: IdleRelease;
   #reading: Pick<MemoryGauge, 'budgetBytes' | 'usedBytes'>;
   #trimDueMs = 0;
   /** Bytes claimed by responses since the last measurement. */
@@ -67,6 +71,7 @@ export class ProcessMemory implements MemoryGauge, FreeMemory {
     this.#clock = clock;
     this.#sources = sources;
     this.#limiter = new HeapLimiter(clock, this.#garbageBytes, sources.heap);
+    this.#release = new IdleRelease(clock, sources);
     this.#reading = { budgetBytes: this.#budgetBytes, usedBytes: sources.resident() };
   }
 
@@ -95,9 +100,10 @@ export class ProcessMemory implements MemoryGauge, FreeMemory {
     this.#claimedBytes = 0;
     const { allocator, heap, resident } = this.#sources;
     const { budgetBytes, usedBytes } = this.#read(resident(), heap.objectBytes());
-    // Unlike V8's own collections, forced ones pause the thread, so avoid them while memory is plentiful.
+    // Unlike V8's own collections, forced ones pause the thread, so with plenty of memory they wait until it is idle.
     if (usedBytes < budgetBytes / 2) {
       this.#reading = { budgetBytes, usedBytes };
+      this.#release.check(usedBytes);
       return;
     }
     const isCritical = this.usedBytes >= this.#criticalBytes();

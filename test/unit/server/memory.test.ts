@@ -85,7 +85,7 @@ describe('the limit of the container', () => {
 
 function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMib = Infinity, canTrim = false } = {}) {
   const clock = new ManualClock();
-  const sizes = { live: 20, young: 0, old: 0, resident: 192 };
+  const sizes = { live: 20, young: 0, old: 0, resident: 192, busyMs: 0 };
   const collections: string[] = [];
   const heap: Heap = {
     bytes: () => (sizes.live + sizes.young + sizes.old) * mib,
@@ -102,6 +102,7 @@ function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMi
     resident: () => sizes.resident * mib,
     allocator: canTrim ? { trim: () => void (sizes.resident = 100 + heap.bytes() / mib) } : undefined,
     machineBytes: machineMib * mib,
+    busyMs: () => sizes.busyMs,
   });
   const usedAfter = (change: Partial<typeof sizes>): number => {
     Object.assign(sizes, change);
@@ -111,7 +112,7 @@ function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMi
     }
     return memory.usedBytes / mib;
   };
-  return { collections, memory, sizes, usedAfter };
+  return { clock, collections, memory, sizes, usedAfter };
 }
 
 describe('the memory of the process', () => {
@@ -119,6 +120,29 @@ describe('the memory of the process', () => {
     const { collections, usedAfter } = measured(384);
     for (const change of [{ young: 10 }, { young: 30 }, { old: 30 }]) expect(usedAfter(change)).toBe(192);
     expect(collections).toEqual(['young', 'young', 'all']);
+  });
+
+  it('returns the garbage of a burst once it is idle, and at most once a minute', () => {
+    const { clock, collections, memory, sizes } = measured(undefined, { canTrim: true });
+    const usedLater = (seconds: number, busyMsPerSecond = 0): number => {
+      for (let tick = 0; tick < 10 * seconds; tick++) {
+        sizes.busyMs += busyMsPerSecond / 10;
+        clock.advance(100);
+        memory.measure();
+      }
+      return memory.usedBytes / mib;
+    };
+    expect(usedLater(10, 500)).toBe(192);
+    Object.assign(sizes, { old: 60, resident: 260 });
+    expect([usedLater(10, 500), collections]).toEqual([260, []]);
+    for (let tick = 0; tick < 100 && collections.length === 0; tick++) usedLater(0.1);
+    // A new burst ends the release.
+    expect([usedLater(70, 500), collections.splice(0)]).toEqual([260, ['all']]);
+    expect([usedLater(12), collections]).toEqual([120, ['all', 'release']]);
+    Object.assign(sizes, { live: 100, resident: 260 });
+    expect(usedLater(30)).toBe(260);
+    // This heap is too large for a forced collection.
+    expect([usedLater(30), collections]).toEqual([200, ['all', 'release']]);
   });
 
   it('gives responses half of the reserve of a full member, and measures before it rejects one', () => {
