@@ -31,6 +31,8 @@ export function requestTables({ services, types }: Interface): string {
   return `
 ${enums.map(namesText).join('\n')}
 
+const noBytes = new Uint8Array(0);
+
 /** How many elements a request may have in each repeated field and map. */
 export interface CountsMax {
 ${messages.map(countsText).join('')}}
@@ -79,7 +81,8 @@ function tablesText(message: MessageText, typeOf: ReadonlyMap<string, TypeText>)
   const { name, fields } = message;
   const tableText = (constant: string, described: readonly FieldText[]): string => {
     const lines = described.map((field) => `      ${field.name}: ${shapeText(message, field, typeOf)},\n`);
-    return `  const ${constant} = {\n    name: '${name}',\n    fields: {\n${lines.join('')}    },\n  } as const;\n`;
+    const blank = described.map((field) => `${field.name}: ${defaultText(field, typeOf)}`).join(', ');
+    return `  const ${constant} = {\n    name: '${name}',\n    blank: () => ({ ${blank} }),\n    fields: {\n${lines.join('')}    },\n  } as const;\n`;
   };
   const others = fields.filter((field) => field.type !== name);
   const inner = others.length === fields.length ? '' : tableText(innerName(name), others);
@@ -103,6 +106,13 @@ function shapeText(message: MessageText, field: FieldText, typeOf: ReadonlyMap<s
   if (kind === 'message') parts.push(`table: ${type === message.name ? innerName(type) : type}`);
   if (isCounted(field)) parts.push(`countMax: max.${message.name}.${name}`);
   return `{ ${parts.join(', ')} }`;
+}
+
+function defaultText({ choice, label, type }: FieldText, typeOf: ReadonlyMap<string, TypeText>): string {
+  const kind = typeOf.get(type)?.kind ?? type;
+  if (label === 'map' || label === 'repeated') return label === 'map' ? 'new Map()' : '[]';
+  if (label === 'optional' || choice !== '' || kind === 'message') return 'undefined';
+  return { string: "''", bool: 'false', bytes: 'noBytes' }[kind] ?? '0';
 }
 
 function isCounted({ label }: FieldText): boolean {

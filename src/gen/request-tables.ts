@@ -13,6 +13,8 @@ export const Enforcement = ['ENFORCEMENT_UNSPECIFIED', 'ENFORCEMENT_OFF', 'ENFOR
 export const Proof = ['PROOF_UNSPECIFIED', 'PROOF_IDENTITY', 'PROOF_PLAINTEXT', 'PROOF_NO_CERTIFICATE', 'PROOF_EXPIRED', 'PROOF_UNTRUSTED'] as const;
 export const CallerMode = ['CALLER_MODE_UNSPECIFIED', 'CALLER_MODE_OPEN', 'CALLER_MODE_REPORT', 'CALLER_MODE_ENFORCE'] as const;
 
+const noBytes = new Uint8Array(0);
+
 /** How many elements a request may have in each repeated field and map. */
 export interface CountsMax {
   readonly HealthCheck: { readonly headers: number };
@@ -45,6 +47,7 @@ export interface CountsMax {
 export function requestTables(max: CountsMax) {
   const Endpoint = {
     name: 'Endpoint',
+    blank: () => ({ name: '', protocol: '', address: '', port: 0 }),
     fields: {
       name: { number: 1, type: 'string' },
       protocol: { number: 2, type: 'string' },
@@ -54,6 +57,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Locality = {
     name: 'Locality',
+    blank: () => ({ region: '', zone: '' }),
     fields: {
       region: { number: 1, type: 'string' },
       zone: { number: 2, type: 'string' },
@@ -61,6 +65,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const CheckHeader = {
     name: 'CheckHeader',
+    blank: () => ({ name: '', value: '' }),
     fields: {
       name: { number: 1, type: 'string' },
       value: { number: 2, type: 'string' },
@@ -68,6 +73,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const HealthCheck = {
     name: 'HealthCheck',
+    blank: () => ({ kind: 0, endpoint: '', path: '', grpc_service: '', tls: false, interval_ms: 0, timeout_ms: 0, rise: 0, fall: 0, host: '', method: '', headers: [], body: '', port: 0, tls_name: '', awaits_pass: false, remove_after_ms: 0 }),
     fields: {
       kind: { number: 1, type: 'enum', names: CheckKind },
       endpoint: { number: 2, type: 'string' },
@@ -90,6 +96,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const InstanceSpec = {
     name: 'InstanceSpec',
+    blank: () => ({ namespace: '', service: '', id: '', endpoints: [], version: '', weight: undefined, tags: [], metadata: new Map(), locality: undefined, status: 0, check: undefined, more_checks: [], consul: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -108,6 +115,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RegisterRequest = {
     name: 'RegisterRequest',
+    blank: () => ({ instance: undefined, ttl_ms: undefined, lease_id: undefined, persistent: undefined, if_absent: false, if_incarnation: 0, request_id: '' }),
     fields: {
       instance: { number: 1, type: 'message', table: InstanceSpec },
       ttl_ms: { number: 2, type: 'uint64', present: 'explicit' },
@@ -120,6 +128,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const BatchRegisterItem = {
     name: 'BatchRegisterItem',
+    blank: () => ({ instance: undefined, if_absent: false, if_incarnation: 0, keep_equal: false }),
     fields: {
       instance: { number: 1, type: 'message', table: InstanceSpec },
       if_absent: { number: 2, type: 'bool' },
@@ -129,6 +138,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const BatchRegisterRequest = {
     name: 'BatchRegisterRequest',
+    blank: () => ({ items: [], ttl_ms: undefined, lease_id: undefined, persistent: undefined, request_id: '' }),
     fields: {
       items: { number: 1, type: 'messages', table: BatchRegisterItem, countMax: max.BatchRegisterRequest.items },
       ttl_ms: { number: 2, type: 'uint64', present: 'explicit' },
@@ -139,6 +149,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const UpdateRequest = {
     name: 'UpdateRequest',
+    blank: () => ({ instance: undefined, incarnation: 0, request_id: '', if_modify_revision: 0 }),
     fields: {
       instance: { number: 1, type: 'message', table: InstanceSpec },
       incarnation: { number: 2, type: 'uint64' },
@@ -148,6 +159,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const InstanceKey = {
     name: 'InstanceKey',
+    blank: () => ({ namespace: '', service: '', id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -156,6 +168,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SetStatusRequest = {
     name: 'SetStatusRequest',
+    blank: () => ({ key: undefined, status: 0, incarnation: 0, request_id: '' }),
     fields: {
       key: { number: 1, type: 'message', table: InstanceKey },
       status: { number: 2, type: 'enum', names: InstanceStatus },
@@ -165,6 +178,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const DeregisterRequest = {
     name: 'DeregisterRequest',
+    blank: () => ({ key: undefined, incarnation: 0, request_id: '', reason: '' }),
     fields: {
       key: { number: 1, type: 'message', table: InstanceKey },
       incarnation: { number: 2, type: 'uint64' },
@@ -174,6 +188,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GrantLeaseRequest = {
     name: 'GrantLeaseRequest',
+    blank: () => ({ ttl_ms: 0, request_id: '' }),
     fields: {
       ttl_ms: { number: 1, type: 'uint64' },
       request_id: { number: 2, type: 'string' },
@@ -181,6 +196,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RevokeLeaseRequest = {
     name: 'RevokeLeaseRequest',
+    blank: () => ({ lease_id: 0, request_id: '', reason: '' }),
     fields: {
       lease_id: { number: 1, type: 'uint64' },
       request_id: { number: 2, type: 'string' },
@@ -189,6 +205,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const KeepAliveRequest = {
     name: 'KeepAliveRequest',
+    blank: () => ({ lease_ids: [], cluster_id: '' }),
     fields: {
       lease_ids: { number: 1, type: 'uint64s', countMax: max.KeepAliveRequest.lease_ids },
       cluster_id: { number: 2, type: 'string' },
@@ -196,6 +213,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RenewLeaseRequest = {
     name: 'RenewLeaseRequest',
+    blank: () => ({ lease_id: 0, cluster_id: '' }),
     fields: {
       lease_id: { number: 1, type: 'uint64' },
       cluster_id: { number: 2, type: 'string' },
@@ -203,6 +221,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetLeaseRequest = {
     name: 'GetLeaseRequest',
+    blank: () => ({ lease_id: 0, consistency: 0, min_revision: 0 }),
     fields: {
       lease_id: { number: 1, type: 'uint64' },
       consistency: { number: 2, type: 'enum', names: Consistency },
@@ -211,6 +230,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionOpen = {
     name: 'SessionOpen',
+    blank: () => ({ session_id: 0, ttl_ms: 0, request_id: '', attachment: 0, cluster_id: '' }),
     fields: {
       session_id: { number: 1, type: 'uint64' },
       ttl_ms: { number: 2, type: 'uint64' },
@@ -221,6 +241,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionRegister = {
     name: 'SessionRegister',
+    blank: () => ({ instance: undefined, mode: 0, own_incarnation: 0 }),
     fields: {
       instance: { number: 1, type: 'message', table: InstanceSpec },
       mode: { number: 2, type: 'enum', names: SessionRegisterMode },
@@ -229,6 +250,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionUpdate = {
     name: 'SessionUpdate',
+    blank: () => ({ instance: undefined, incarnation: 0 }),
     fields: {
       instance: { number: 1, type: 'message', table: InstanceSpec },
       incarnation: { number: 2, type: 'uint64' },
@@ -236,6 +258,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionDeregister = {
     name: 'SessionDeregister',
+    blank: () => ({ key: undefined, incarnation: 0, reason: '' }),
     fields: {
       key: { number: 1, type: 'message', table: InstanceKey },
       incarnation: { number: 2, type: 'uint64' },
@@ -244,6 +267,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionRetire = {
     name: 'SessionRetire',
+    blank: () => ({ key: undefined, incarnation: 0, reason: '', timeout_ms: 0 }),
     fields: {
       key: { number: 1, type: 'message', table: InstanceKey },
       incarnation: { number: 2, type: 'uint64' },
@@ -253,6 +277,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionOperation = {
     name: 'SessionOperation',
+    blank: () => ({ register: undefined, update: undefined, deregister: undefined, retire: undefined }),
     fields: {
       register: { number: 1, type: 'message', table: SessionRegister },
       update: { number: 2, type: 'message', table: SessionUpdate },
@@ -262,6 +287,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionWrite = {
     name: 'SessionWrite',
+    blank: () => ({ sequence: 0, operations: [] }),
     fields: {
       sequence: { number: 1, type: 'uint64' },
       operations: { number: 2, type: 'messages', table: SessionOperation, countMax: max.SessionWrite.operations },
@@ -269,22 +295,26 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SessionPing = {
     name: 'SessionPing',
+    blank: () => ({ ping_id: 0 }),
     fields: {
       ping_id: { number: 1, type: 'uint64', isOpaque: true },
     },
   } as const;
   const SessionLeave = {
     name: 'SessionLeave',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const SessionEndWait = {
     name: 'SessionEndWait',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const SessionRequest = {
     name: 'SessionRequest',
+    blank: () => ({ open: undefined, write: undefined, ping: undefined, leave: undefined, end_wait: undefined }),
     fields: {
       open: { number: 1, type: 'message', table: SessionOpen },
       write: { number: 2, type: 'message', table: SessionWrite },
@@ -295,6 +325,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const MetadataCondition = {
     name: 'MetadataCondition',
+    blank: () => ({ key: '', operator: 0, values: [] }),
     fields: {
       key: { number: 1, type: 'string' },
       operator: { number: 2, type: 'enum', names: MetadataOperator },
@@ -303,6 +334,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const InstanceFilterInItself = {
     name: 'InstanceFilter',
+    blank: () => ({ tags: [], metadata: [], version_range: '', zones: [], regions: [], statuses: [], ids: [], addresses: [], ports: [], protocols: [], callable: false }),
     fields: {
       tags: { number: 1, type: 'strings', countMax: max.InstanceFilter.tags },
       metadata: { number: 2, type: 'messages', table: MetadataCondition, countMax: max.InstanceFilter.metadata },
@@ -319,6 +351,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const InstanceFilter = {
     name: 'InstanceFilter',
+    blank: () => ({ tags: [], metadata: [], version_range: '', zones: [], regions: [], statuses: [], ids: [], addresses: [], ports: [], protocols: [], except: [], callable: false }),
     fields: {
       tags: { number: 1, type: 'strings', countMax: max.InstanceFilter.tags },
       metadata: { number: 2, type: 'messages', table: MetadataCondition, countMax: max.InstanceFilter.metadata },
@@ -336,6 +369,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const DiscoverRequest = {
     name: 'DiscoverRequest',
+    blank: () => ({ namespace: '', service: '', consistency: 0, min_revision: 0, page_size: 0, page_token: '', filter: undefined }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -348,6 +382,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListServicesRequest = {
     name: 'ListServicesRequest',
+    blank: () => ({ namespace: '', prefix: '', consistency: 0, min_revision: 0, page_size: 0, page_token: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       prefix: { number: 2, type: 'string' },
@@ -359,6 +394,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListNamespacesRequest = {
     name: 'ListNamespacesRequest',
+    blank: () => ({ prefix: '', consistency: 0, min_revision: 0, page_size: 0, page_token: '' }),
     fields: {
       prefix: { number: 1, type: 'string' },
       consistency: { number: 2, type: 'enum', names: Consistency },
@@ -369,6 +405,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListChangesRequest = {
     name: 'ListChangesRequest',
+    blank: () => ({ namespace: '', service: '', id: '', consistency: 0, min_revision: 0, page_size: 0, before_revision: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -381,6 +418,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const InstanceRemoval = {
     name: 'InstanceRemoval',
+    blank: () => ({ key: undefined, revision: 0 }),
     fields: {
       key: { number: 1, type: 'message', table: InstanceKey },
       revision: { number: 2, type: 'uint64' },
@@ -388,6 +426,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RestoreInstancesRequest = {
     name: 'RestoreInstancesRequest',
+    blank: () => ({ removals: [], dry_run: false, reason: '' }),
     fields: {
       removals: { number: 1, type: 'messages', table: InstanceRemoval, countMax: max.RestoreInstancesRequest.removals },
       dry_run: { number: 2, type: 'bool' },
@@ -396,6 +435,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const WatchCreate = {
     name: 'WatchCreate',
+    blank: () => ({ watch_id: 0, namespace: '', service: '', resume_revision: 0, consistency: 0, once: false, progress_interval_ms: 0, service_prefix: '', filter: undefined, cluster_id: '', obeys_routes: false, cluster: '', fallback: false, observer: false }),
     fields: {
       watch_id: { number: 1, type: 'uint64', isOpaque: true },
       namespace: { number: 2, type: 'string' },
@@ -415,12 +455,14 @@ export function requestTables(max: CountsMax) {
   } as const;
   const WatchCancel = {
     name: 'WatchCancel',
+    blank: () => ({ watch_id: 0 }),
     fields: {
       watch_id: { number: 1, type: 'uint64', isOpaque: true },
     },
   } as const;
   const WatchAck = {
     name: 'WatchAck',
+    blank: () => ({ watch_id: 0, revision: 0 }),
     fields: {
       watch_id: { number: 1, type: 'uint64', isOpaque: true },
       revision: { number: 2, type: 'uint64' },
@@ -428,6 +470,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const WatchRequest = {
     name: 'WatchRequest',
+    blank: () => ({ create: undefined, cancel: undefined, ack: undefined }),
     fields: {
       create: { number: 1, type: 'message', table: WatchCreate },
       cancel: { number: 2, type: 'message', table: WatchCancel },
@@ -436,6 +479,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ResolveRequest = {
     name: 'ResolveRequest',
+    blank: () => ({ namespace: '', service: '', endpoint: '', protocol: '', zone: '', limit: 0, caller: '', consistency: 0, min_revision: 0, filter: undefined, cluster: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -452,6 +496,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const FollowOpen = {
     name: 'FollowOpen',
+    blank: () => ({ query: undefined, cluster_id: '', caller_service: '', prefer: [], with_metadata: false, via_gateways: false }),
     fields: {
       query: { number: 1, type: 'message', table: ResolveRequest },
       cluster_id: { number: 2, type: 'string' },
@@ -463,6 +508,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const FollowRequest = {
     name: 'FollowRequest',
+    blank: () => ({ follow_id: 0, open: undefined, ack: undefined, cancel: undefined }),
     fields: {
       follow_id: { number: 1, type: 'uint64' },
       open: { number: 2, type: 'message', table: FollowOpen },
@@ -472,6 +518,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ExplainRequest = {
     name: 'ExplainRequest',
+    blank: () => ({ namespace: '', service: '', id: '', consistency: 0, min_revision: 0, page_size: 0, after_id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -484,6 +531,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const DrainSelector = {
     name: 'DrainSelector',
+    blank: () => ({ id: '', version: '', zone: '', all: false, host: '' }),
     fields: {
       id: { number: 1, type: 'string' },
       version: { number: 2, type: 'string' },
@@ -494,6 +542,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const DrainRequest = {
     name: 'DrainRequest',
+    blank: () => ({ namespace: '', service: '', selector: undefined, reason: '', ttl_ms: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -504,6 +553,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const UndrainRequest = {
     name: 'UndrainRequest',
+    blank: () => ({ namespace: '', service: '', selector: undefined, reason: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -513,6 +563,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const VersionShare = {
     name: 'VersionShare',
+    blank: () => ({ version: '', percent: 0 }),
     fields: {
       version: { number: 1, type: 'string' },
       percent: { number: 2, type: 'uint32' },
@@ -520,6 +571,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Guard = {
     name: 'Guard',
+    blank: () => ({ version: '', reporters: [], steps: [], step_time_ms: 0, min_calls: 0, state: 0, former: [], start_time_ms: 0, evidence: '' }),
     fields: {
       version: { number: 1, type: 'string' },
       reporters: { number: 2, type: 'strings', countMax: max.Guard.reporters },
@@ -534,6 +586,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Route = {
     name: 'Route',
+    blank: () => ({ shares: [], review_after_ms: 0, guard: undefined, if_revision: undefined }),
     fields: {
       shares: { number: 1, type: 'messages', table: VersionShare, countMax: max.Route.shares },
       review_after_ms: { number: 2, type: 'uint64' },
@@ -543,6 +596,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ServiceTls = {
     name: 'ServiceTls',
+    blank: () => ({ trust: '', certificate: '', names: [] }),
     fields: {
       trust: { number: 1, type: 'string' },
       certificate: { number: 2, type: 'string' },
@@ -551,6 +605,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Fallback = {
     name: 'Fallback',
+    blank: () => ({ clusters: [], at_least: 0 }),
     fields: {
       clusters: { number: 1, type: 'strings', countMax: max.Fallback.clusters },
       at_least: { number: 2, type: 'uint32' },
@@ -558,24 +613,28 @@ export function requestTables(max: CountsMax) {
   } as const;
   const FailOpen = {
     name: 'FailOpen',
+    blank: () => ({ mode: 0 }),
     fields: {
       mode: { number: 1, type: 'enum', names: FailOpenMode },
     },
   } as const;
   const WarmUp = {
     name: 'WarmUp',
+    blank: () => ({ duration_ms: 0 }),
     fields: {
       duration_ms: { number: 1, type: 'uint64' },
     },
   } as const;
   const Zones = {
     name: 'Zones',
+    blank: () => ({ mode: 0 }),
     fields: {
       mode: { number: 1, type: 'enum', names: ZoneMode },
     },
   } as const;
   const SetPolicyRequest = {
     name: 'SetPolicyRequest',
+    blank: () => ({ namespace: '', service: '', reason: '', route: undefined, tls: undefined, fallback: undefined, fail_open: undefined, warm_up: undefined, zones: undefined }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -590,6 +649,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListPoliciesRequest = {
     name: 'ListPoliciesRequest',
+    blank: () => ({ namespace: '', service: '', history: false, consistency: 0, min_revision: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -600,6 +660,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetRolloutRequest = {
     name: 'GetRolloutRequest',
+    blank: () => ({ namespace: '', service: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -607,6 +668,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SetRemoteRequest = {
     name: 'SetRemoteRequest',
+    blank: () => ({ name: '', servers: [], ca: '', gateway: '', reason: '' }),
     fields: {
       name: { number: 1, type: 'string' },
       servers: { number: 2, type: 'strings', countMax: max.SetRemoteRequest.servers },
@@ -617,11 +679,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListRemotesRequest = {
     name: 'ListRemotesRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const ListWatchersRequest = {
     name: 'ListWatchersRequest',
+    blank: () => ({ namespace: '', service: '', behind_revision: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -630,6 +694,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ReportHealthRequest = {
     name: 'ReportHealthRequest',
+    blank: () => ({ key: undefined, failing: false, incarnation: 0 }),
     fields: {
       key: { number: 1, type: 'message', table: InstanceKey },
       failing: { number: 2, type: 'bool' },
@@ -638,6 +703,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const LatencyBuckets = {
     name: 'LatencyBuckets',
+    blank: () => ({ first: 0, counts: [] }),
     fields: {
       first: { number: 1, type: 'uint32' },
       counts: { number: 2, type: 'uint32s', countMax: max.LatencyBuckets.counts },
@@ -645,6 +711,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const CallDigest = {
     name: 'CallDigest',
+    blank: () => ({ namespace: '', service: '', calls: 0, errors: 0, total_us: 0, slowest_us: 0, version: '', latency: undefined, client_errors: 0, by_key: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -660,6 +727,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const InstanceDigest = {
     name: 'InstanceDigest',
+    blank: () => ({ digest: 0, id: '', calls: 0, errors: 0, latency: undefined, client_errors: 0 }),
     fields: {
       digest: { number: 1, type: 'uint32' },
       id: { number: 2, type: 'string' },
@@ -671,6 +739,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ReportCallsRequest = {
     name: 'ReportCallsRequest',
+    blank: () => ({ namespace: '', service: '', interval_ms: 0, digests: [], instances: [] }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -681,6 +750,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetMapRequest = {
     name: 'GetMapRequest',
+    blank: () => ({ namespace: '', service: '', window_ms: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -689,6 +759,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetCallStatsRequest = {
     name: 'GetCallStatsRequest',
+    blank: () => ({ namespace: '', service: '', window_ms: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -697,6 +768,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListHostsRequest = {
     name: 'ListHostsRequest',
+    blank: () => ({ consistency: 0, limit: 0 }),
     fields: {
       consistency: { number: 1, type: 'enum', names: Consistency },
       limit: { number: 2, type: 'uint32' },
@@ -704,6 +776,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SearchInstancesRequest = {
     name: 'SearchInstancesRequest',
+    blank: () => ({ text: '', host: '', consistency: 0, limit: 0 }),
     fields: {
       text: { number: 1, type: 'string' },
       host: { number: 2, type: 'string' },
@@ -713,12 +786,14 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListDrainsRequest = {
     name: 'ListDrainsRequest',
+    blank: () => ({ consistency: 0 }),
     fields: {
       consistency: { number: 1, type: 'enum', names: Consistency },
     },
   } as const;
   const GetConfigRequest = {
     name: 'GetConfigRequest',
+    blank: () => ({ namespace: '', key: '', consistency: 0, min_revision: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
@@ -728,6 +803,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListConfigRequest = {
     name: 'ListConfigRequest',
+    blank: () => ({ namespace: '', prefix: '', keys_only: false, consistency: 0, min_revision: 0, page_size: 0, after_key: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       prefix: { number: 2, type: 'string' },
@@ -740,6 +816,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const PutConfigRequest = {
     name: 'PutConfigRequest',
+    blank: () => ({ namespace: '', key: '', value: noBytes, flags: 0, secret: false, keep_secret: undefined, if_version: 0, if_absent: false, reason: '', request_id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
@@ -755,6 +832,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const DeleteConfigRequest = {
     name: 'DeleteConfigRequest',
+    blank: () => ({ namespace: '', key: '', if_version: 0, reason: '', request_id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
@@ -765,6 +843,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ConfigComparison = {
     name: 'ConfigComparison',
+    blank: () => ({ key: '', version: 0 }),
     fields: {
       key: { number: 1, type: 'string' },
       version: { number: 2, type: 'uint64' },
@@ -772,6 +851,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ConfigOperation = {
     name: 'ConfigOperation',
+    blank: () => ({ key: '', delete: false, value: noBytes, flags: 0, secret: false, exact_flags: false, keep_secret: undefined }),
     fields: {
       key: { number: 1, type: 'string' },
       delete: { number: 2, type: 'bool' },
@@ -784,6 +864,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const TxnConfigRequest = {
     name: 'TxnConfigRequest',
+    blank: () => ({ namespace: '', compare: [], then: [], otherwise: [], reason: '', request_id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       compare: { number: 2, type: 'messages', table: ConfigComparison, countMax: max.TxnConfigRequest.compare },
@@ -795,6 +876,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const WatchConfigRequest = {
     name: 'WatchConfigRequest',
+    blank: () => ({ namespace: '', prefix: '', resume_revision: 0, cluster_id: '', instance: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       prefix: { number: 2, type: 'string' },
@@ -805,6 +887,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ConfigHistoryRequest = {
     name: 'ConfigHistoryRequest',
+    blank: () => ({ namespace: '', key: '', consistency: 0, before_version: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
@@ -814,6 +897,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RollbackConfigRequest = {
     name: 'RollbackConfigRequest',
+    blank: () => ({ namespace: '', key: '', to_version: 0, if_version: 0, reason: '', request_id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
@@ -825,6 +909,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const LockRequest = {
     name: 'LockRequest',
+    blank: () => ({ namespace: '', name: '', lease_id: 0, wait_ms: undefined, reason: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       name: { number: 2, type: 'string' },
@@ -835,6 +920,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const UnlockRequest = {
     name: 'UnlockRequest',
+    blank: () => ({ namespace: '', name: '', lease_id: 0 }),
     fields: {
       namespace: { number: 1, type: 'string' },
       name: { number: 2, type: 'string' },
@@ -843,6 +929,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListLocksRequest = {
     name: 'ListLocksRequest',
+    blank: () => ({ namespace: '', prefix: '', consistency: 0, min_revision: 0, page_size: 0, after_name: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       prefix: { number: 2, type: 'string' },
@@ -854,12 +941,14 @@ export function requestTables(max: CountsMax) {
   } as const;
   const StatusRequest = {
     name: 'StatusRequest',
+    blank: () => ({ with_activity: false }),
     fields: {
       with_activity: { number: 1, type: 'bool' },
     },
   } as const;
   const ListProblemsRequest = {
     name: 'ListProblemsRequest',
+    blank: () => ({ namespace: '', service: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -867,11 +956,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListMembersRequest = {
     name: 'ListMembersRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const AddMemberRequest = {
     name: 'AddMemberRequest',
+    blank: () => ({ peer_address: '', learner_only: false, force: false, reason: '' }),
     fields: {
       peer_address: { number: 1, type: 'string' },
       learner_only: { number: 2, type: 'bool' },
@@ -881,6 +972,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const PromoteMemberRequest = {
     name: 'PromoteMemberRequest',
+    blank: () => ({ member_id: '', force: false, reason: '' }),
     fields: {
       member_id: { number: 1, type: 'string' },
       force: { number: 2, type: 'bool' },
@@ -889,6 +981,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RemoveMemberRequest = {
     name: 'RemoveMemberRequest',
+    blank: () => ({ member_id: '', force: false, reason: '' }),
     fields: {
       member_id: { number: 1, type: 'string' },
       force: { number: 2, type: 'bool' },
@@ -897,6 +990,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ReplaceMemberRequest = {
     name: 'ReplaceMemberRequest',
+    blank: () => ({ member_id: '', by_member_id: '', force: false, reason: '' }),
     fields: {
       member_id: { number: 1, type: 'string' },
       by_member_id: { number: 2, type: 'string' },
@@ -906,18 +1000,21 @@ export function requestTables(max: CountsMax) {
   } as const;
   const TransferLeadershipRequest = {
     name: 'TransferLeadershipRequest',
+    blank: () => ({ to_member_id: '' }),
     fields: {
       to_member_id: { number: 1, type: 'string' },
     },
   } as const;
   const BackupRequest = {
     name: 'BackupRequest',
+    blank: () => ({ stale: false }),
     fields: {
       stale: { number: 1, type: 'bool' },
     },
   } as const;
   const WhoAmIRequest = {
     name: 'WhoAmIRequest',
+    blank: () => ({ verb: 0, service: '', key: '', lock: '' }),
     fields: {
       verb: { number: 1, type: 'enum', names: Verb },
       service: { number: 2, type: 'string' },
@@ -927,11 +1024,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListRolesRequest = {
     name: 'ListRolesRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const Rule = {
     name: 'Rule',
+    blank: () => ({ verbs: [], service: '', key: '', lock: '' }),
     fields: {
       verbs: { number: 1, type: 'enums', names: Verb, countMax: max.Rule.verbs },
       service: { number: 2, type: 'string' },
@@ -941,6 +1040,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Role = {
     name: 'Role',
+    blank: () => ({ name: '', rules: [], identities: [] }),
     fields: {
       name: { number: 1, type: 'string' },
       rules: { number: 2, type: 'messages', table: Rule, countMax: max.Role.rules },
@@ -949,23 +1049,27 @@ export function requestTables(max: CountsMax) {
   } as const;
   const PutRoleRequest = {
     name: 'PutRoleRequest',
+    blank: () => ({ role: undefined }),
     fields: {
       role: { number: 1, type: 'message', table: Role },
     },
   } as const;
   const DeleteRoleRequest = {
     name: 'DeleteRoleRequest',
+    blank: () => ({ name: '' }),
     fields: {
       name: { number: 1, type: 'string' },
     },
   } as const;
   const ListTokensRequest = {
     name: 'ListTokensRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const CreateTokenRequest = {
     name: 'CreateTokenRequest',
+    blank: () => ({ name: '', ttl_ms: 0, sha256: '', renew: false }),
     fields: {
       name: { number: 1, type: 'string' },
       ttl_ms: { number: 2, type: 'uint64' },
@@ -975,6 +1079,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RevokeTokenRequest = {
     name: 'RevokeTokenRequest',
+    blank: () => ({ name: '', id: '' }),
     fields: {
       name: { number: 1, type: 'string' },
       id: { number: 2, type: 'string' },
@@ -982,17 +1087,20 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SetEnforcementRequest = {
     name: 'SetEnforcementRequest',
+    blank: () => ({ enforcement: 0 }),
     fields: {
       enforcement: { number: 1, type: 'enum', names: Enforcement },
     },
   } as const;
   const ListRevocationsRequest = {
     name: 'ListRevocationsRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const RevokeCertificateRequest = {
     name: 'RevokeCertificateRequest',
+    blank: () => ({ name: '', serial: '', except_serial: '', undo: false, issuer: '' }),
     fields: {
       name: { number: 1, type: 'string' },
       serial: { number: 2, type: 'string' },
@@ -1003,17 +1111,20 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetLoginProviderRequest = {
     name: 'GetLoginProviderRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const StartLoginRequest = {
     name: 'StartLoginRequest',
+    blank: () => ({ redirect_uri: '' }),
     fields: {
       redirect_uri: { number: 1, type: 'string' },
     },
   } as const;
   const FinishLoginRequest = {
     name: 'FinishLoginRequest',
+    blank: () => ({ pending: '', query: '' }),
     fields: {
       pending: { number: 1, type: 'string' },
       query: { number: 2, type: 'string' },
@@ -1021,18 +1132,21 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RenewLoginRequest = {
     name: 'RenewLoginRequest',
+    blank: () => ({ renewal: '' }),
     fields: {
       renewal: { number: 1, type: 'string' },
     },
   } as const;
   const EndLoginRequest = {
     name: 'EndLoginRequest',
+    blank: () => ({ renewal: '' }),
     fields: {
       renewal: { number: 1, type: 'string' },
     },
   } as const;
   const IssueIdentityRequest = {
     name: 'IssueIdentityRequest',
+    blank: () => ({ namespace: '', service: '', public_key: noBytes }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -1041,6 +1155,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const RootConnections = {
     name: 'RootConnections',
+    blank: () => ({ root: '', connections: 0 }),
     fields: {
       root: { number: 1, type: 'string' },
       connections: { number: 2, type: 'uint32' },
@@ -1048,6 +1163,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SeenCaller = {
     name: 'SeenCaller',
+    blank: () => ({ proof: 0, name: '', time_ms: 0, rejected: false }),
     fields: {
       proof: { number: 1, type: 'enum', names: Proof },
       name: { number: 2, type: 'string' },
@@ -1057,6 +1173,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const CallerRule = {
     name: 'CallerRule',
+    blank: () => ({ mode: 0, identity: '', callers: [], server_name: '', cluster_id: '' }),
     fields: {
       mode: { number: 1, type: 'enum', names: CallerMode },
       identity: { number: 2, type: 'string' },
@@ -1067,6 +1184,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SyncIdentityRequest = {
     name: 'SyncIdentityRequest',
+    blank: () => ({ namespace: '', service: '', program: '', expiry_time_ms: 0, failure: '', roots: [], own_root: '', connections: [], callers: [], kept_rule: undefined, kept_tls: undefined }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -1083,11 +1201,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetTrustRequest = {
     name: 'GetTrustRequest',
+    blank: () => ({  }),
     fields: {
     },
   } as const;
   const Trust = {
     name: 'Trust',
+    blank: () => ({ roots: [], domain: '', lifetime_ms: 0, cluster_id: '' }),
     fields: {
       roots: { number: 1, type: 'strings', countMax: max.Trust.roots },
       domain: { number: 2, type: 'string' },
@@ -1097,6 +1217,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SetTrustRequest = {
     name: 'SetTrustRequest',
+    blank: () => ({ trust: undefined, if_revision: undefined, reason: '', force: false }),
     fields: {
       trust: { number: 1, type: 'message', table: Trust },
       if_revision: { number: 2, type: 'uint64', present: 'explicit' },
@@ -1106,6 +1227,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetCallersRequest = {
     name: 'GetCallersRequest',
+    blank: () => ({ namespace: '', service: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -1113,6 +1235,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SetCallersRequest = {
     name: 'SetCallersRequest',
+    blank: () => ({ namespace: '', service: '', rule: undefined, if_revision: undefined, reason: '', force: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -1124,6 +1247,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Applied = {
     name: 'Applied',
+    blank: () => ({ kind: '', namespace: '', name: '', digest: '', source: '', identity: '' }),
     fields: {
       kind: { number: 1, type: 'string' },
       namespace: { number: 2, type: 'string' },
@@ -1135,6 +1259,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListAppliedRequest = {
     name: 'ListAppliedRequest',
+    blank: () => ({ source: '', objects: [], page_token: '' }),
     fields: {
       source: { number: 1, type: 'string' },
       objects: { number: 2, type: 'messages', table: Applied, countMax: max.ListAppliedRequest.objects },
@@ -1143,6 +1268,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SetAppliedRequest = {
     name: 'SetAppliedRequest',
+    blank: () => ({ source: '', records: [] }),
     fields: {
       source: { number: 1, type: 'string' },
       records: { number: 2, type: 'messages', table: Applied, countMax: max.SetAppliedRequest.records },
@@ -1150,6 +1276,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListKeyNamespacesRequest = {
     name: 'ListKeyNamespacesRequest',
+    blank: () => ({ after_namespace: '', of_locks: false }),
     fields: {
       after_namespace: { number: 1, type: 'string' },
       of_locks: { number: 2, type: 'bool' },

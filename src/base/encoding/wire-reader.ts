@@ -69,8 +69,8 @@ export class WireReader {
     if (this.#at === this.#end) return false;
     const start = this.#at;
     const key = this.varint();
-    const wireType = key % 8;
-    const field = (key - wireType) / 8;
+    const wireType = key & 7;
+    const field = key < 0x80 ? key >>> 3 : (key - wireType) / 8;
     if (field < 1 || field > fieldNumberMax) throw new WireError(`field number ${field}`, start);
     if (wireType !== 0 && wireType !== 1 && wireType !== 2 && wireType !== 5) {
       throw new WireError(`wire type ${wireType}`, start);
@@ -148,6 +148,13 @@ export class WireReader {
 
   /** A bare varint, without a tag. */
   varint(): number {
+    const first = this.#at < this.#end ? (this.#bytes[this.#at] as number) : 0x80;
+    if (first >= 0x80) return this.#longVarint();
+    this.#at += 1;
+    return first;
+  }
+
+  #longVarint(): number {
     const start = this.#at;
     let value = 0;
     let scale = 1;
@@ -237,10 +244,13 @@ export class WireReader {
  * the call into Node.js that creates a string.
  */
 export function asciiText(bytes: Uint8Array, start: number, end: number): string | undefined {
-  for (let at = start; at < end; at += 1) if ((bytes[at] as number) >= 0x80) return undefined;
-  if (end - start > cachedTextBytesMax) return newText(bytes, start, end);
   let hash = 0;
-  for (let at = start; at < end; at += 1) hash = (hash * 31 + (bytes[at] as number)) & 0xffffff;
+  for (let at = start; at < end; at += 1) {
+    const byte = bytes[at] as number;
+    if (byte >= 0x80) return undefined;
+    hash = (hash * 31 + byte) & 0xffffff;
+  }
+  if (end - start > cachedTextBytesMax) return newText(bytes, start, end);
   const place = hash % asciiCache.length;
   const known = asciiCache[place] as string;
   if (known.length === end - start && standsAt(known, bytes, start)) return known;

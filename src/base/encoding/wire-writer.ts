@@ -44,6 +44,12 @@ export class WireWriter {
 
   /** A bare varint, without a tag. */
   varint(value: number): this {
+    if ((value & 0x7f) !== value || this.#length === this.#buffer.length) return this.#longVarint(value);
+    this.#buffer[this.#length++] = value;
+    return this;
+  }
+
+  #longVarint(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, () => `varint of ${value}`);
     this.#reserve(8);
     const buffer = this.#buffer;
@@ -218,8 +224,10 @@ export class WireWriter {
   }
 
   #reserve(count: number): void {
-    const needed = this.#length + count;
-    if (needed <= this.#buffer.length) return;
+    if (this.#length + count > this.#buffer.length) this.#grow(this.#length + count);
+  }
+
+  #grow(needed: number): void {
     assert(needed <= this.#bytesMax, () => `message of more than ${this.#bytesMax} bytes`);
     let size = this.#buffer.length;
     while (size < needed) size *= 2;

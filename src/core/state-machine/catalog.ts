@@ -26,6 +26,8 @@ export class Catalog {
   readonly #namespaceNames = new SortedStrings();
   #services = 0;
   #instances = 0;
+  /** The service that was found last. A command looks up the same one several times. */
+  #found: ServiceArena | undefined;
 
   constructor(records: PersistedRecords, arenas: ArenaTable) {
     this.#records = records;
@@ -41,7 +43,8 @@ export class Catalog {
   }
 
   service(namespace: string, service: string): ServiceArena | undefined {
-    return this.#namespaces.get(namespace)?.services.get(service);
+    if (this.#found?.service === service && this.#found.namespace === namespace) return this.#found;
+    return (this.#found = this.#namespaces.get(namespace)?.services.get(service));
   }
 
   view(name: InstanceName): Uint8Array | undefined {
@@ -129,19 +132,18 @@ export class Catalog {
 
   /** The service, which is added if it is new. The caller must then give it an instance. */
   obtain(namespaceName: string, service: string): ServiceArena {
+    const known = this.service(namespaceName, service);
+    if (known !== undefined) return known;
     let namespace = this.#namespaces.get(namespaceName);
     if (namespace === undefined) {
       namespace = { services: new Map(), names: new SortedStrings() };
       this.#namespaces.set(namespaceName, namespace);
       this.#namespaceNames.add(namespaceName);
     }
-    let arena = namespace.services.get(service);
-    if (arena === undefined) {
-      arena = this.#arenas.add(namespaceName, service);
-      namespace.services.set(service, arena);
-      namespace.names.add(service);
-      this.#services += 1;
-    }
+    const arena = this.#arenas.add(namespaceName, service);
+    namespace.services.set(service, arena);
+    namespace.names.add(service);
+    this.#services += 1;
     return arena;
   }
 
@@ -161,6 +163,7 @@ export class Catalog {
   #drop(arena: ServiceArena): void {
     const namespace = this.#namespaces.get(arena.namespace);
     assert(namespace?.services.get(arena.service) === arena, 'drop of an unknown service');
+    this.#found = undefined;
     namespace.services.delete(arena.service);
     namespace.names.delete(arena.service);
     this.#arenas.drop(arena);

@@ -1,7 +1,15 @@
 import { assert, must } from '../../base/assert.ts';
 import { WireReader } from '../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
-import { begin, causes, ChangeChecker, decodeEvent, readRevision, ServiceNumbers } from './codecs/history-record.ts';
+import {
+  begin,
+  causes,
+  ChangeChecker,
+  decodeEvent,
+  decodeHead,
+  readRevision,
+  ServiceNumbers,
+} from './codecs/history-record.ts';
 import type { RecordPacker, ServiceName } from './interfaces.ts';
 import { historyKey } from './keys.ts';
 import type { PersistedRecords } from './persistence/persisted-records.ts';
@@ -279,15 +287,15 @@ export class History {
   #forgetFirst(): void {
     const sequence = this.#queue.first;
     const record = this.#queue.get(sequence);
-    const { revision, name } = decodeEvent(record);
+    const { namespace, revision, service } = decodeHead(record);
     if (this.#firstIndex === 0) this.#revisions -= 1;
     this.#floor = revision;
     this.#records.forgotten(historyKey(revision, this.#firstIndex), record);
-    const found = this.#namespaces.get(name.namespace);
-    const sequences = found?.services.get(name.service);
+    const found = this.#namespaces.get(namespace);
+    const sequences = found?.services.get(service);
     assert(found?.all.shift() === sequence && sequences?.shift() === sequence, 'history out of order');
-    if (sequences.count === 0) found.services.delete(name.service);
-    if (found.all.count === 0) this.#namespaces.delete(name.namespace);
+    if (sequences.count === 0) found.services.delete(service);
+    if (found.all.count === 0) this.#namespaces.delete(namespace);
     this.#queue.shift();
     const isSame = this.#queue.count > 0 && this.#revisionAt(this.#queue.first) === revision;
     this.#firstIndex = isSame ? this.#firstIndex + 1 : 0;

@@ -67,7 +67,7 @@ export function requestKey(sequence: number): string {
 }
 
 export function historyKey(revision: number, index: number): string {
-  return `f/${fixedNumber(revision)}/${index.toString(16).padStart(indexDigits, '0')}`;
+  return `f/${fixedNumber(revision)}/${hexOf(index, indexDigits)}`;
 }
 
 export function sessionKey(sessionId: number): string {

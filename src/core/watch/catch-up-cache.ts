@@ -115,6 +115,10 @@ export class CatchUpCache {
     return this.#listening.size === 0 ? noBatches : this.#listening.of(namespace, service);
   }
 
+  get isListening(): boolean {
+    return this.#listening.size > 0;
+  }
+
   touched(batch: CatchUpBatch, event: ChangeEvent): void {
     if (!batch.complete) {
       if (batch.begun) batch.fix(event);

@@ -238,6 +238,7 @@ export class WatchHub {
   /** Passes each event to the groups that it concerns. Returns these groups. */
   #route(events: readonly ChangeEvent[], revision: number): Set<WatchGroup<HubWatch>> {
     const touched = new Set<WatchGroup<HubWatch>>();
+    const isUnwatched = this.#index.groups === 0 && !this.#cache.isListening;
     const routes = new Map<
       string,
       { readonly groups: readonly WatchGroup<HubWatch>[]; readonly batches: readonly CatchUpBatch[] }
@@ -247,6 +248,7 @@ export class WatchHub {
         event.revision > this.#served && event.revision <= revision,
         () => `event of revision ${event.revision} in the turn (${this.#served}, ${revision}]`,
       );
+      if (isUnwatched) continue;
       const { namespace, service } = event.name;
       const key = serviceKey(namespace, service);
       let route = routes.get(key);

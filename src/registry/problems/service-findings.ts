@@ -3,6 +3,7 @@ import { formatAge } from '../../base/text/duration.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { stringIn } from '../../core/state-machine/codecs/host-of.ts';
 import {
+  isCallable,
   metaOf,
   specOf,
   statusOf,
@@ -72,10 +73,9 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
   const found: Finding[] = [];
   const startsMs = departures.map(({ startMs }) => startMs);
   const warming = new Map<Finding, number>();
-  let [oldestMs, standbys, maintained] = [Infinity, 0, 0];
+  let [standbys, maintained] = [0, 0];
   yield* visit(state, target, (view) => {
     const health = judgedStateOf(view);
-    if (health === 'callable') oldestMs = Math.min(oldestMs, metaOf(view).createTimeMs);
     addTo(tally, health);
     if (health === undefined && isInMaintenance(view)) maintained += 1;
     if (losses.length > 0) startsMs.push(metaOf(view).createTimeMs);
@@ -89,6 +89,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
       else found.push(failing(target, view));
     }
   });
+  const oldestMs = warming.size === 0 ? Infinity : yield* oldestCallableMs(service);
   // An instance that is gone too may have replaced an earlier one, as the next run of a job does.
   const lostStartsMs = losses.map(({ createdMs }) => createdMs);
   const lastStartMs = [...startsMs, ...lostStartsMs].reduce((a, b) => Math.max(a, b), 0);
@@ -128,6 +129,15 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
     ],
     isUnsettled: tally.callable + tally.drained < tally.registered,
   };
+}
+
+/** A walk of its own, since few services need it. */
+function* oldestCallableMs({ state, target }: InspectedService): Generator<void, number> {
+  let oldestMs = Infinity;
+  yield* visit(state, target, (view) => {
+    if (isCallable(view)) oldestMs = Math.min(oldestMs, metaOf(view).createTimeMs);
+  });
+  return oldestMs;
 }
 
 function* ofWhole(

@@ -78,6 +78,7 @@ function innerFaults(shape: FieldShape, field: string, wrap: Wrap): Fault[] {
 
 const pairTable = {
   name: 'pair',
+  blank: () => ({}),
   fields: { key: { number: 1, type: 'string' }, value: { number: 2, type: 'string' } },
 } as const satisfies MessageTable;
 

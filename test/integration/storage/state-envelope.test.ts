@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/domain/errors.ts';
@@ -5,7 +6,14 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { noMembership, votersOnly } from '../../../src/core/raft/membership.ts';
 import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
-import { envelopeHeadBytes, decodeEnvelope, encodeEnvelope } from '../../../src/core/storage/state/state-envelope.ts';
+import {
+  envelopeHeadBytes,
+  decodeEnvelope,
+  encodeEnvelope,
+  encodeStateKey,
+  lentEnvelope,
+  lentStateKey,
+} from '../../../src/core/storage/state/state-envelope.ts';
 import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import { readPointer, stateNumber, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { takeInSlices } from '../../../src/core/storage/state/level-state-store.ts';
@@ -125,4 +133,15 @@ describe('taking changes in slices', () => {
     expect(seen).toEqual([['k', undefined]]);
     expect(checkpointOf(0, new Map()).stateHash).toBe('0'.repeat(32));
   });
+});
+
+it('lends the same bytes that it encodes, at every size', () => {
+  const keys = ['a', 'c/é', 'a\u0000b', 'k'.repeat(1_001), 'k'.repeat(4_096)];
+  for (const [key, size] of keys.flatMap((each) => [0, 1, 999, 1_000, 50_000].map((n) => [each, n] as const))) {
+    const payload = randomBytes(size);
+    const lentKey = lentStateKey(key);
+    const lent = lentEnvelope(lentKey, payload);
+    expect([lentKey, lent]).toEqual([encodeStateKey(key), encodeEnvelope(encodeStateKey(key), payload)]);
+    expect(decodeEnvelope(key, lent, 'state').equals(payload)).toBe(true);
+  }
 });

@@ -163,7 +163,7 @@ export class MemoryStagedState {
 async function gather(changes: Iterable<StateChange>, clock: Clock): Promise<StoredWrite[]> {
   const writes: StoredWrite[] = [];
   await takeInSlices(changes, clock, (key, sealed) => {
-    writes.push({ key, sealed });
+    writes.push({ key: Buffer.from(key), sealed: sealed && Buffer.from(sealed) });
   });
   return writes;
 }

@@ -45,9 +45,18 @@ function above0(what: string): Shape<number> {
   return checked(varint, (value) => assert(value > 0, () => `command: ${what} 0`));
 }
 
-const name = checked(fields<InstanceName>({ namespace: text, service: text, id: text }), (value) =>
-  assert(isInstanceName(value), 'command: malformed instance name'),
-);
+/** Written out, since `fields` takes several times as long. */
+const name: Shape<InstanceName> = {
+  write: (writer, value) => {
+    assert(isInstanceName(value), 'command: malformed instance name');
+    writer.sizedString(value.namespace).sizedString(value.service).sizedString(value.id);
+  },
+  read: (reader) => {
+    const value = { namespace: reader.sizedString(), service: reader.sizedString(), id: reader.sizedString() };
+    assert(isInstanceName(value), 'command: malformed instance name');
+    return value;
+  },
+};
 const spec = checked(bytes, ({ length }) => {
   assert(length <= commandLimits.specBytesMax, () => `command: spec of ${length} bytes`);
 });
@@ -70,7 +79,7 @@ const conditions = { ifAbsent: flag, ifIncarnation: varint };
 function distinct<T extends { readonly name: InstanceName }>(item: Shape<T>): Shape<readonly T[]> {
   return checked(listOf(item, commandLimits.itemsMax), (items) => {
     assert(items.length >= 1, 'command: no items');
-    if (items.length === 1) return;
+    if (items.length === 1 || new Set(items.map((each) => each.name.id)).size === items.length) return;
     const keys = new Set<string>();
     for (const each of items) keys.add(instanceKey(each.name.namespace, each.name.service, each.name.id));
     assert(keys.size === items.length, 'command: two items of one name');

@@ -48,6 +48,14 @@ export function readRevision(reader: WireReader): number {
   return reader.varint();
 }
 
+/** Reads only the start of a record. */
+export function decodeHead(record: Uint8Array): ServiceName & { readonly revision: number } {
+  const reader = new WireReader(record);
+  const revision = readRevision(reader);
+  readChoice(reader, kinds, 'change');
+  return { revision, namespace: reader.sizedString(), service: reader.sizedString() };
+}
+
 export function decodeEvent(record: Uint8Array): ChangeEvent {
   return decodeStrictly('history record', record, (reader) => {
     const revision = readRevision(reader);

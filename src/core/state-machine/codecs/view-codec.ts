@@ -92,16 +92,15 @@ export function specOf(view: Uint8Array): Uint8Array {
 
 /** Returns the status that the instance reports. The default is up. */
 export function statusOf(spec: Uint8Array): number {
-  return numberIn(spec, statusField) || statusUp;
+  return numberIn(new WireReader(spec), statusField) || statusUp;
 }
 
 /** Undefined if the spec leaves the weight to its default. */
 export function weightIn(spec: Uint8Array): number | undefined {
-  return numberIn(spec, weightField);
+  return numberIn(new WireReader(spec), weightField);
 }
 
-function numberIn(spec: Uint8Array, field: number): number | undefined {
-  const reader = new WireReader(spec);
+function numberIn(reader: WireReader, field: number): number | undefined {
   while (reader.next()) {
     if (reader.field === field) return reader.uint();
     reader.skip();
@@ -224,7 +223,14 @@ export function conditionOf(view: Uint8Array): InstanceCondition | undefined {
 
 /** Whether the instance is up, not failing its check, and not drained. */
 export function isCallable(view: Uint8Array): boolean {
-  return storedConditionOf(view) === undefined && statusOf(specOf(view)) === statusUp;
+  // Scans call this for every instance, so it reads the view once, and slices nothing.
+  const reader = new WireReader(view);
+  reader.next();
+  const spec = reader.message();
+  reader.next();
+  reader.skip();
+  if (reader.next() && reader.field === conditionField) return false;
+  return (numberIn(spec, statusField) || statusUp) === statusUp;
 }
 
 /** Like `isCallable`, but ignores the health check. */

@@ -18,7 +18,9 @@ export class SequenceList {
 
   push(sequence: number): void {
     assert(sequence > (this.last ?? -1), 'sequences out of order');
-    this.#items.push(sequence);
+    // Most lists stay short, and a first push would reserve space for 17.
+    if (this.#items.length === 0) this.#items = [sequence];
+    else this.#items.push(sequence);
   }
 
   /** Drops the first and returns it. */

@@ -7,6 +7,8 @@ import { bytesHash, SlotCache, textHash } from './slot-cache.ts';
 import { SortedBlocks } from './sorted-blocks.ts';
 
 const idBytesMax = 256;
+/** Among fewer instances, a search is as fast as the cache. */
+const cachedCountMin = 16;
 /** The record header before each view: the id's length minus 1, then the id. */
 const head = new Uint8Array(1 + idBytesMax);
 /** The start of `head`, by the length of the id. */
@@ -29,9 +31,10 @@ export class ServiceArena {
   modifyRevision = 0;
   readonly #records = new SlotArena();
   /** Slots in byte order of their ids. */
-  readonly #order = new SortedBlocks((length) => new Uint32Array(length));
+  readonly #order = new SortedBlocks(newSlots);
   readonly #freeSlots: number[] = [];
-  readonly #cache = new SlotCache((slot) => this.#hashAt(slot));
+  /** Has only the ids that were looked up after their insertion. Small services need none. */
+  #cache: SlotCache | undefined;
   /** The last id looked up, and its slot or -1. A command often looks up the same id repeatedly. */
   #soughtId = '';
   #soughtSlot = -1;
@@ -130,7 +133,6 @@ export class ServiceArena {
     if (found >= 0) return;
     if (this.#placeId !== id) this.#seek(id);
     this.#order.insert(slot);
-    this.#cache.remember(textHash(id), slot, this.#order.size);
     this.#soughtSlot = slot;
   }
 
@@ -172,15 +174,20 @@ export class ServiceArena {
   /** The id's slot, or -1 if the id is absent. */
   #find(id: string): number {
     if (id === this.#soughtId && id !== '') return this.#soughtSlot;
-    const hash = textHash(id);
-    let slot = this.#cache.find(hash, (some) => this.#records.has(some) && this.#compareTo(some, id) === 0);
+    const isId = (some: number): boolean => this.#records.has(some) && this.#compareTo(some, id) === 0;
+    let slot = this.#cache?.find(textHash(id), isId) ?? -1;
     if (slot < 0 && this.#seek(id)) {
       slot = this.#order.current;
-      this.#cache.remember(hash, slot, this.#order.size);
+      if (this.count >= cachedCountMin) this.#cache ??= this.#newCache();
+      this.#cache?.remember(textHash(id), slot, this.count);
     }
     this.#soughtId = id;
     this.#soughtSlot = slot;
     return slot;
+  }
+
+  #newCache(): SlotCache {
+    return new SlotCache((slot) => this.#hashAt(slot));
   }
 
   /** Moves the cursor to the id's position. Returns whether the id exists. */
@@ -207,6 +214,10 @@ export class ServiceArena {
     }
     return length - id.length;
   }
+}
+
+function newSlots(length: number): Uint32Array {
+  return new Uint32Array(length);
 }
 
 /** Returns the record header for an id. Valid until the next call. */

@@ -27,7 +27,7 @@ interface Chunk {
  */
 export class SlotArena {
   /** Two numbers per slot: the chunk index, and the offset after the record header (0 if the slot is empty). */
-  readonly #places = new Column((length) => new Uint32Array(length));
+  readonly #places = new Column(newPlaces);
   readonly #chunks: (Chunk | undefined)[] = [];
   readonly #freeChunks: number[] = [];
   #tail = -1;
@@ -115,7 +115,12 @@ export class SlotArena {
     const recordLength = record.length + rest.length;
     const length = slotHeadBytes + recordLength;
     let tail = this.#chunks[this.#tail];
-    if (tail === undefined || tail.bytes.length - tail.used < length) tail = this.#addChunk(this.#sizeFor(length));
+    // Many services have one instance, so the first chunk has one record. That moves to the second.
+    if (tail === undefined) tail = this.#addChunk(length);
+    else if (tail.bytes.length - tail.used < length) {
+      if (tail.bytes.length < chunkBytesMin && !isSparse(tail)) this.#sparse.push(this.#tail);
+      tail = this.#addChunk(this.#sizeFor(length));
+    }
     const head = tail.used;
     tail.bytes.writeUInt32LE(slot, head);
     tail.bytes.writeUInt32LE(recordLength, head + 4);
@@ -176,6 +181,10 @@ export class SlotArena {
       this.#freeChunks.push(index);
     }
   }
+}
+
+function newPlaces(length: number): Uint32Array {
+  return new Uint32Array(length);
 }
 
 function isSparse(chunk: Chunk): boolean {

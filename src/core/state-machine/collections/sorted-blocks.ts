@@ -20,7 +20,7 @@ export type CompareItem = (item: number) => number;
 export class SortedBlocks {
   readonly #make: (length: number) => Items;
   /** Non-empty blocks, in order. */
-  readonly #blocks: Block[] = [];
+  #blocks: Block[] = [];
   #size = 0;
   /** The cursor. Invalid after a removal. */
   #block = 0;
@@ -62,7 +62,8 @@ export class SortedBlocks {
     let block = this.#blocks[this.#block];
     if (block === undefined) {
       block = { items: this.#make(blockItemsMin), count: 0 };
-      this.#blocks.push(block);
+      // A push would reserve space for 17.
+      this.#blocks = [block];
     } else if (block.count === blockItemsMax) block = this.#split(block);
     if (block.count === block.items.length) this.#grow(block, block.count + 1);
     if (this.#at < block.count) block.items.copyWithin(this.#at + 1, this.#at, block.count);

@@ -1,7 +1,9 @@
+import { Scratch } from '../../../base/encoding/scratch.ts';
 import { sha256Head, sha256HeadOf, sha256HeadWords } from '../../../base/encoding/sha256.ts';
 
 export const keyLengthBytes = 4;
 const copiedBytesMax = 32 * 1024;
+const records = new Scratch();
 
 /**
  * The sum mod 2^128 of the first 128 bits of SHA-256(key length || key || value) over a set of records, the key length
@@ -12,7 +14,6 @@ export class StateHash {
   /** The sum, highest word first. */
   readonly #sum = new Uint32Array(sha256HeadWords);
   readonly #summand = new Uint32Array(sha256HeadWords);
-  #scratch = Buffer.allocUnsafeSlow(1024);
 
   /** @param key ASCII. */
   add(key: string, value: Uint8Array): void {
@@ -59,15 +60,15 @@ export class StateHash {
     const valueAt = keyLengthBytes + key.length;
     const isLong = value.length > copiedBytesMax;
     const length = isLong ? valueAt : valueAt + value.length;
-    if (length > this.#scratch.length) this.#scratch = Buffer.allocUnsafeSlow(length);
-    this.#scratch.writeUInt32BE(key.length, 0);
-    this.#scratch.write(key, keyLengthBytes, 'latin1');
+    const scratch = records.take(length);
+    for (let at = 0; at < keyLengthBytes; at += 1) scratch[at] = key.length >>> (24 - 8 * at);
+    for (let at = 0; at < key.length; at += 1) scratch[keyLengthBytes + at] = key.charCodeAt(at);
     if (isLong) {
-      sha256HeadOf(this.#scratch.subarray(0, length), value, this.#summand);
+      sha256HeadOf(scratch, value, this.#summand);
       return;
     }
-    this.#scratch.set(value, valueAt);
-    sha256Head(this.#scratch.subarray(0, length), this.#summand);
+    scratch.set(value, valueAt);
+    sha256Head(scratch, this.#summand);
   }
 }
 

@@ -10,7 +10,14 @@ import { LevelBatch } from './level-batch.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
 import { syncFilesAndDirectory, syncPath } from './level-files.ts';
-import { checkpointKey, decodeEnvelope, encodeEnvelope, encodeStateKey, firstStateKey } from './state-envelope.ts';
+import {
+  checkpointKey,
+  decodeEnvelope,
+  encodeEnvelope,
+  firstStateKey,
+  lentEnvelope,
+  lentStateKey,
+} from './state-envelope.ts';
 import {
   assertFollows,
   assertStateCheckpoint,
@@ -43,7 +50,7 @@ export type ThreadReader = (path: string, add: PackedRecordSink) => Promise<void
 export const sliceChangesMax = 500;
 export const sliceBytesMax = 512 * 1_024;
 
-/** Receives one change in its stored form. An undefined `envelope` is a deletion. */
+/** Receives one change in its stored form. An undefined `envelope` is a deletion. Both are valid only during the call. */
 type TakeChange = (key: Buffer, envelope: Buffer | undefined) => void;
 
 /**
@@ -394,8 +401,8 @@ export async function takeInSlices(changes: Iterable<StateChange>, clock: Clock,
       sliceChanges = 0;
       sliceBytes = 0;
     }
-    const key = encodeStateKey(change.key);
-    const envelope = change.value === undefined ? undefined : encodeEnvelope(key, change.value);
+    const key = lentStateKey(change.key);
+    const envelope = change.value === undefined ? undefined : lentEnvelope(key, change.value);
     take(key, envelope);
     sliceChanges += 1;
     sliceBytes += key.length + (envelope?.length ?? 0);

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { assert } from '../../../base/assert.ts';
+import { Scratch } from '../../../base/encoding/scratch.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import { recordBytesMax } from '../../state-machine/keys.ts';
 
@@ -58,6 +59,35 @@ export function encodeEnvelope(key: Uint8Array, payload: Uint8Array): Buffer {
   return envelope;
 }
 
+/** Up to this size, copying key and payload together takes less time than a second call of zlib. */
+const joinedBytesMax = 1_000;
+const [keys, joined, envelopes] = [new Scratch(), new Scratch(), new Scratch()];
+
+/** Like `encodeStateKey`, but the result is valid only until the next call. */
+export function lentStateKey(key: string): Buffer {
+  if (key === '' || key.length > stateKeyBytesMax) return encodeStateKey(key);
+  const bytes = keys.take(key.length);
+  for (let at = 0; at < key.length; at += 1) {
+    const code = key.charCodeAt(at);
+    if (code === 0 || code >= 0x80) return encodeStateKey(key);
+    bytes[at] = code;
+  }
+  return bytes;
+}
+
+/** Like `encodeEnvelope`, but the result is valid only until the next call. */
+export function lentEnvelope(key: Uint8Array, payload: Uint8Array): Buffer {
+  if (key.length + payload.length > joinedBytesMax) return encodeEnvelope(key, payload);
+  const both = joined.take(key.length + payload.length);
+  both.set(key);
+  both.set(payload, key.length);
+  const envelope = envelopes.take(envelopeHeadBytes + payload.length);
+  envelope[0] = envelopeFormat;
+  envelope.writeUInt32BE(crc32(both, envelopeFormat), 1);
+  envelope.set(payload, envelopeHeadBytes);
+  return envelope;
+}
+
 /**
  * The payload of an envelope, as a view of `envelope`.
  *
@@ -92,7 +122,8 @@ export function envelopeMatches(envelope: Buffer, joined: Uint8Array): boolean {
 }
 
 function checksum(format: number, key: Uint8Array | string, payload: Uint8Array): number {
-  return crc32(payload, crc32(key, format));
+  // For an empty array without memory, zlib returns 0.
+  return payload.length === 0 ? crc32(key, format) : crc32(payload, crc32(key, format));
 }
 
 function corruptValue(key: Uint8Array | string, file: string, problem: string): StorageError {

@@ -27,6 +27,8 @@ export type FieldShape =
 export interface MessageTable {
   readonly name: string;
   readonly fields: Readonly<Record<string, FieldShape>>;
+  /** Returns new default values. A literal for each message is several times as fast as a shared function. */
+  readonly blank: () => Record<string, unknown>;
 }
 
 /** A decoded message: its values by proto field name, and its raw bytes. */

@@ -12,7 +12,6 @@ const wireNames: Readonly<Record<WireType, string>> = {
   2: 'bytes with a length',
   5: '4 bytes',
 };
-const noBytes = new Uint8Array(0);
 const varintWire = 0;
 const bytesWire = 2;
 
@@ -23,15 +22,8 @@ interface Slot {
   readonly onceBit: number;
 }
 
-/** A table prepared for reading. */
-interface Plan {
-  /** Indexed by field number. */
-  readonly slots: readonly (Slot | undefined)[];
-  /** Default values, except for lists and maps, which cannot be shared between messages. */
-  readonly empty: Values;
-  readonly lists: readonly string[];
-  readonly maps: readonly string[];
-}
+/** The fields of a table, by number. */
+type Slots = readonly (Slot | undefined)[];
 
 type Values = Record<string, unknown>;
 
@@ -47,7 +39,7 @@ interface Place {
 }
 
 /** Made once per table, as the tables are constants. */
-const planOfTable = new WeakMap<MessageTable, Plan>();
+const slotsOfTable = new WeakMap<MessageTable, Slots>();
 
 /**
  * Decodes one message strictly. Rejects what protobuf tolerates but readers may understand differently: a singular
@@ -77,16 +69,14 @@ export function joinPath(path: string, name: string): string {
 
 /** @param all All bytes from the caller; `reader` is at the start of the message. */
 function decodeMessage(table: MessageTable, all: Uint8Array, reader: WireReader, place: Place): Decoded<MessageTable> {
-  const plan = planOf(table);
-  const values: Values = { ...plan.empty };
-  for (const name of plan.lists) values[name] = [];
-  for (const name of plan.maps) values[name] = new Map<string, string>();
+  const slots = slotsOf(table);
+  const values = table.blank();
   const start = reader.offset;
   const end = start + reader.left;
   let seen = 0;
   let unknownFields = 0;
   while (nextTag(reader, place)) {
-    const slot = plan.slots[reader.field];
+    const slot = slots[reader.field];
     if (slot === undefined) {
       skipUnknown(reader, place);
       unknownFields++;
@@ -99,7 +89,7 @@ function decodeMessage(table: MessageTable, all: Uint8Array, reader: WireReader,
   return new DecodedMessage(values, unknownFields, all, start, end);
 }
 
-/** Creates `bytes` lazily: few messages need it, and a subarray costs more than decoding a small message. */
+/** Creates `bytes` lazily: few messages need it, and a view costs more than decoding a small message. */
 class DecodedMessage implements Decoded<MessageTable> {
   readonly values: Decoded<MessageTable>['values'];
   readonly unknownFields: number;
@@ -116,7 +106,7 @@ class DecodedMessage implements Decoded<MessageTable> {
   }
 
   get bytes(): Uint8Array {
-    return this.#all.subarray(this.#start, this.#end);
+    return new Uint8Array(this.#all.buffer, this.#all.byteOffset + this.#start, this.#end - this.#start);
   }
 }
 
@@ -136,8 +126,8 @@ function skipUnknown(reader: WireReader, place: Place): void {
   }
 }
 
-function planOf(table: MessageTable): Plan {
-  const known = planOfTable.get(table);
+function slotsOf(table: MessageTable): Slots {
+  const known = slotsOfTable.get(table);
   if (known !== undefined) return known;
   const fields = Object.entries(table.fields);
   const slots: (Slot | undefined)[] = [];
@@ -146,45 +136,12 @@ function planOf(table: MessageTable): Plan {
     slots[shape.number] = { name, shape, onceBit: isRepeated(shape) ? 0 : 1 << once++ };
   }
   assert(once <= 31, () => `${table.name} has ${once} singular fields, more than bits`);
-  const plan = {
-    slots,
-    empty: Object.fromEntries(fields.map(([name, shape]) => [name, emptyValue(shape)])),
-    lists: fields.filter(([, shape]) => isRepeated(shape) && shape.type !== 'string-map').map(([name]) => name),
-    maps: fields.filter(([, shape]) => shape.type === 'string-map').map(([name]) => name),
-  };
-  planOfTable.set(table, plan);
-  return plan;
+  slotsOfTable.set(table, slots);
+  return slots;
 }
 
 function isRepeated(shape: FieldShape): boolean {
   return 'countMax' in shape;
-}
-
-/** Lists and maps have no value that could be shared. */
-function emptyValue(shape: FieldShape): unknown {
-  switch (shape.type) {
-    case 'string':
-      return shape.present === 'explicit' ? undefined : '';
-    case 'bool':
-      return shape.present === 'explicit' ? undefined : false;
-    case 'bytes':
-      return noBytes;
-    case 'uint32':
-    case 'uint64':
-      return shape.present === 'explicit' ? undefined : 0;
-    case 'enum':
-      return 0;
-    case 'message':
-    case 'strings':
-    case 'uint32s':
-    case 'uint64s':
-    case 'enums':
-    case 'messages':
-    case 'string-map':
-      return undefined;
-    default:
-      return unreachable(shape);
-  }
 }
 
 /** Decodes one occurrence of a field into `values`; returns the number of unknown fields inside it. */
@@ -259,6 +216,7 @@ function decodeField(slot: Slot, all: Uint8Array, reader: WireReader, values: Va
 
 const pairTable = {
   name: 'map entry',
+  blank: () => ({ key: '', value: '' }),
   fields: { key: { number: 1, type: 'string' }, value: { number: 2, type: 'string' } },
 } as const satisfies MessageTable;
 

@@ -31,6 +31,8 @@ export interface SpecRules {
   readonly isPortless?: boolean;
   /** The size of the definition is already checked. Check results and maintenance may double the limit. */
   readonly hasState?: boolean;
+  /** The result may share the memory of the request, since it is kept no longer than the request. */
+  readonly mayShare?: boolean;
 }
 
 /**
@@ -65,7 +67,8 @@ export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: 
   }
   checkHealthChecks(values, path);
   if (!rules.hasState) checkBytesMax(joinPath(path, 'consul'), values.consul, apiLimits.consulBytesMax);
-  return { name, bytes: withSortedMetadata(bytes, values.metadata), unknownFields };
+  const isShared = rules.mayShare === true && isSorted(values.metadata);
+  return { name, bytes: isShared ? bytes : withSortedMetadata(bytes, values.metadata), unknownFields };
 }
 
 /**
@@ -75,15 +78,24 @@ export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: 
  * @param metadata In the order of the bytes.
  */
 export function withSortedMetadata(bytes: Uint8Array, metadata: ReadonlyMap<string, string>): Uint8Array {
+  // A new array: a small Buffer is a part of a shared pool, and the request's would be kept alive as a whole.
+  if (isSorted(metadata)) return new Uint8Array(bytes);
   const keys = [...metadata.keys()];
   const sorted = keys.toSorted();
-  // A new array: a small Buffer is a part of a shared pool, and the request's would be kept alive as a whole.
-  if (keys.every((key, i) => key === sorted[i])) return new Uint8Array(bytes);
   const fields = fieldsOf(bytes);
   const isEntry = (field: WireField): boolean => field.number === tables.InstanceSpec.fields.metadata.number;
   const entries = new Map(fields.filter(isEntry).map((entry, i) => [keys[i], entry]));
   const inOrder = sorted.values();
   return messageOf(fields.map((field) => (isEntry(field) ? must(entries.get(inOrder.next().value), 'entry') : field)));
+}
+
+function isSorted(metadata: ReadonlyMap<string, string>): boolean {
+  let last = '';
+  for (const key of metadata.keys()) {
+    if (key < last) return false;
+    last = key;
+  }
+  return true;
 }
 
 /** Namespace, service and id, of a spec or of a key. */
@@ -136,7 +148,7 @@ function repeatedAt(texts: readonly string[]): number {
 
 function checkMetadata(metadata: ReadonlyMap<string, string>, path: string): void {
   if (metadata.size === 0) return;
-  let bytes = 0;
+  let units = 0;
   let i = 0;
   for (const [key, value] of metadata) {
     if (key === '') {
@@ -145,9 +157,11 @@ function checkMetadata(metadata: ReadonlyMap<string, string>, path: string): voi
     if (key.length * 3 > apiLimits.metadataKeyBytesMax) {
       checkBytesMax(`${path}[${i}].key`, key, apiLimits.metadataKeyBytesMax);
     }
-    bytes += Buffer.byteLength(key, 'utf8') + Buffer.byteLength(value, 'utf8');
+    units += key.length + value.length;
     i++;
   }
+  if (units * 3 <= apiLimits.metadataBytesMax) return;
+  const bytes = [...metadata].flat().reduce((sum, text) => sum + Buffer.byteLength(text, 'utf8'), 0);
   if (bytes > apiLimits.metadataBytesMax) {
     throw invalidField(path, `keys and values have ${bytes} bytes, at most ${apiLimits.metadataBytesMax} are allowed`);
   }

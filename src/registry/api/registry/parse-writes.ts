@@ -63,7 +63,7 @@ export function parseBatchRegister(bytes: Uint8Array): BatchRegisterRequest {
   const items = values.items.map((item, i) => {
     const path = `items[${i}]`;
     const { instance, if_absent: ifAbsent, if_incarnation: ifIncarnation, keep_equal: keepEqual } = item.values;
-    const spec = checkedSpec(instance, `${path}.instance`);
+    const spec = checkedSpec(instance, `${path}.instance`, { mayShare: true });
     names.add(path, spec.name);
     checkConditions(path, ifAbsent, ifIncarnation);
     if (keepEqual && lifetime.kind !== 'persistent') {
