@@ -1,7 +1,7 @@
 const memoryBytes = 40 * 1_024;
 const viewBytesMax = 1_024;
 
-/** Lends arrays for values that are used at once. Creating an array takes longer than hashing a short one. */
+/** Lends arrays for values that are used at once. Hot paths then need no allocation. */
 export class Scratch {
   readonly #memory = new ArrayBuffer(memoryBytes);
   /** Views of `#memory`, by length. */

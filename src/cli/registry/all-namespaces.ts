@@ -123,7 +123,7 @@ export function namespaceCells({ allNamespaces }: CliContext, text: string): rea
   return allNamespaces === true ? [text] : [];
 }
 
-/** The end of a message that nothing was found, since a context may have chosen the namespace. */
+/** A suffix for messages that nothing was found. The user may not know which namespace the context has chosen. */
 export function inNamespace(namespace: string): string {
   return namespace === 'default' ? '' : ` in namespace ${namespace}`;
 }

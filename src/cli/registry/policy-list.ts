@@ -64,7 +64,7 @@ export function inListedNamespace<T extends Named>(context: CliContext, all: rea
   if (own.length < all.length && output.format === 'table') {
     if (ownNamespace) output.message(`other namespaces have ${all.length - own.length}: add -A`);
     else if (namespaceGiven && !allNamespaces)
-      output.message(`note: these are all namespaces; add "list" for only ${namespace}`);
+      output.message(`note: these are all namespaces; for ${namespace} alone, write "list" after the command`);
   }
   return ownNamespace ? own : all;
 }

@@ -25,7 +25,7 @@ export interface IdleSources {
   readonly busyMs: () => number;
 }
 
-/** Returns the garbage of a burst to the system once the member is idle. V8 takes minutes, and glibc never does. */
+/** Returns the garbage of a burst to the system once the member is idle. V8 and glibc would keep much of it. */
 export class IdleRelease {
   readonly #clock: Clock;
   readonly #sources: IdleSources;
@@ -47,9 +47,9 @@ export class IdleRelease {
     if (passedMs < checkMsMin) return;
     const isIdle = this.#sources.busyMs() - this.#checked.busyMs < releaseLimits.busyShareMax * passedMs;
     this.#leastBytes = Math.min(this.#leastBytes, residentBytes);
-    const isUnderWay = this.#idleChecks >= idleChecksMin;
+    const isReleasing = this.#idleChecks >= idleChecksMin;
     const isDue = residentBytes - this.#leastBytes >= grownBytesMin && nowMs - this.#releasedMs >= everyMs;
-    this.#idleChecks = isIdle && passedMs <= checkMsMax && (isDue || isUnderWay) ? this.#idleChecks + 1 : 0;
+    this.#idleChecks = isIdle && passedMs <= checkMsMax && (isDue || isReleasing) ? this.#idleChecks + 1 : 0;
     if (this.#idleChecks >= idleChecksMin) this.#takeStep(this.#idleChecks - idleChecksMin, nowMs);
     // The work of a step must not count as a burst.
     this.#checked = { ms: nowMs, busyMs: this.#sources.busyMs() };

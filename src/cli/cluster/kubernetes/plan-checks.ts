@@ -14,7 +14,7 @@ export function checkMembership({ domain, members: planned }: Plan, { members, r
   if (dropped.length > 0) {
     const commands = dropped.map((id) => `\`rollcall cluster remove ${id}\``).join(', ');
     const message = `the values leave out ${dropped.join(', ')}, which the cluster still has`;
-    const rollback = 'after `helm rollback`, also see "Upgrade" in docs/operating/helm.md';
+    const rollback = 'if this was `helm rollback`, also see "Upgrade" in docs/operating/helm.md';
     throw new CliError(exitCodes.conflict, message, `keep them in the values, or first run ${commands}; ${rollback}`);
   }
   // A member that has rejoined leaves its former id among the removed ones.

@@ -45,7 +45,7 @@ function above0(what: string): Shape<number> {
   return checked(varint, (value) => assert(value > 0, () => `command: ${what} 0`));
 }
 
-/** Written out, since `fields` takes several times as long. */
+/** Every instance has a name, so this avoids the generic lookups of `fields`. */
 const name: Shape<InstanceName> = {
   write: (writer, value) => {
     assert(isInstanceName(value), 'command: malformed instance name');

@@ -7,7 +7,7 @@ import { bytesHash, SlotCache, textHash } from './slot-cache.ts';
 import { SortedBlocks } from './sorted-blocks.ts';
 
 const idBytesMax = 256;
-/** Among fewer instances, a search is as fast as the cache. */
+/** Among fewer instances, a search takes about as many comparisons as a set of the cache. */
 const cachedCountMin = 16;
 /** The record header before each view: the id's length minus 1, then the id. */
 const head = new Uint8Array(1 + idBytesMax);

@@ -115,7 +115,7 @@ export class SlotArena {
     const recordLength = record.length + rest.length;
     const length = slotHeadBytes + recordLength;
     let tail = this.#chunks[this.#tail];
-    // Many services have one instance, so the first chunk has one record. That moves to the second.
+    // Many services have one instance, so the first chunk fits one record. That record moves once a second chunk exists.
     if (tail === undefined) tail = this.#addChunk(length);
     else if (tail.bytes.length - tail.used < length) {
       if (tail.bytes.length < chunkBytesMin && !isSparse(tail)) this.#sparse.push(this.#tail);

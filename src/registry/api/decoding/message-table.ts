@@ -27,7 +27,7 @@ export type FieldShape =
 export interface MessageTable {
   readonly name: string;
   readonly fields: Readonly<Record<string, FieldShape>>;
-  /** Returns new default values. A literal for each message is several times as fast as a shared function. */
+  /** Returns new default values. Each message has its own literal, which V8 creates without generic lookups. */
   readonly blank: () => Record<string, unknown>;
 }
 
