@@ -4,7 +4,6 @@ import { RollcallError } from '../../../src/domain/errors.ts';
 import type { ForwardResponse, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
 import { entryWeightMax } from '../../../src/core/replica/entry-weight.ts';
 import { stopping } from '../../../src/core/replica/rejections.ts';
-import { gatherMsMax } from '../../../src/core/replica/serving/entry-pace.ts';
 import { toExecuteOutcome, WriteCalls, writeLimits } from '../../../src/core/replica/serving/write-calls.ts';
 import type { WriteOutcome } from '../../../src/core/replica/types.ts';
 import { decodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
@@ -125,39 +124,11 @@ describe('WriteCalls', () => {
     expect(proposals.map(({ data }) => decodeBatch(data).commands.length)).toEqual([writeLimits.batchCommandsMax, 1]);
   });
 
-  it('gathers calls once it is busy, for 10 ms or until its entries are applied', () => {
-    const sizes = () => proposals.map(({ data }) => decodeBatch(data).commands.length);
-    const write = (count: number): void => {
-      for (let i = 0; i < count; i++) {
-        calls.add(command(1_000), 'client', record('call'));
-        calls.dispatch();
-      }
-    };
-    calls.leaderChanged('a');
-    write(20);
-    expect(sizes()).toEqual(Array.from({ length: 15 }, () => 1));
-    clock.advance(gatherMsMax);
-    write(3);
-    clock.advance(gatherMsMax - 1);
-    expect(sizes().slice(15)).toEqual([5]);
-    for (const [i, { data, id }] of proposals.entries()) {
-      calls.proposed({ id, result: { accepted: true, index: i + 1, term: 1 } });
-      calls.applied(
-        i + 1,
-        1,
-        decodeBatch(data).commands.map(() => result),
-      );
-    }
-    calls.dispatch();
-    expect(sizes().slice(15)).toEqual([5, 3]);
-  });
-
   it('queues calls at the limit of entries in flight', () => {
     calls.leaderChanged('a');
     for (let i = 0; i < writeLimits.proposalsInFlightMax; i++) {
       calls.add(command(1_000), 'client', record('first'));
       calls.dispatch();
-      clock.advance(gatherMsMax);
     }
     calls.add(command(1_000), 'client', record('late'));
     calls.dispatch();
@@ -301,7 +272,6 @@ describe('WriteCalls', () => {
     calls.leaderChanged('a');
     for (let i = 0; i < writeLimits.proposalsInFlightMax; i++) {
       calls.add(command(1_000), 'client', record('old'));
-      clock.advance(gatherMsMax);
       calls.dispatch();
       calls.proposed({ id: proposals.at(-1)?.id ?? 0, result: { accepted: true, index: 100 + i, term: 1 } });
     }

@@ -11,7 +11,6 @@ import type { ExecuteOutcome, ForwardResponse, ForwardRequest } from '../forward
 import { forwardLimits, resultBytesOf } from '../forwarding/forward-limits.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 import type { WriteOutcome } from '../types.ts';
-import { busyPendingBytesMin, EntryPace } from './entry-pace.ts';
 import type { Call, CallSource, WriteCallOptions } from './write-call.ts';
 
 export const writeLimits = {
@@ -80,12 +79,11 @@ export class WriteCalls {
    * do not count as in flight.
    */
   #orphans = new Map<number, Accepted>();
-  readonly #pace: EntryPace;
+  #lastStampMs: number | undefined;
 
   constructor(options: WriteCallsOptions) {
     this.#options = options;
     this.#deadlines = new TickDeadlines(options.timeoutTicks);
-    this.#pace = new EntryPace(options.clock, () => this.dispatch());
   }
 
   /** The number of calls without an outcome. */
@@ -154,10 +152,10 @@ export class WriteCalls {
     this.#waiting.push(call);
   }
 
-  /** Sets the leader; '' if unknown. */
+  /** Sets the leader; '' if unknown. A new leader starts its clock again, so its first entry adds no time. */
   leaderChanged(leader: MemberId): void {
     this.#leader = leader;
-    this.#pace.restart();
+    this.#lastStampMs = undefined;
     if (leader !== '') this.#retryRejected();
     if (leader === this.#options.memberId) return;
     for (const [index, accepted] of this.#byIndex) {
@@ -301,8 +299,6 @@ export class WriteCalls {
   }
 
   #proposeWaiting(): void {
-    const isBusy = this.#proposals.size + this.#byIndex.size > 0 && this.pendingBytes >= busyPendingBytesMin;
-    if (isBusy && this.#pace.gathers()) return;
     while (this.#waiting.length > 0 && this.#proposals.size + this.#byIndex.size < writeLimits.proposalsInFlightMax) {
       const calls = this.#takeBatch();
       if (calls.length === 0) continue;
@@ -310,8 +306,17 @@ export class WriteCalls {
       const id = this.#nextProposal++;
       this.#proposals.set(id, { calls });
       const commands = calls.map((call) => call.command);
-      this.#options.propose(id, encodeBatch({ commands, ...this.#pace.stamp() }));
+      this.#options.propose(id, encodeBatch({ commands, ...this.#stamp() }));
     }
+  }
+
+  /** The time since the last entry of this leader, in ms; 0 for its first. Replicated time is the sum of these. */
+  #stamp(): { wallMs: number; elapsedMs: number } {
+    const now = this.#options.clock.monotonicMs();
+    const elapsedMs = this.#lastStampMs === undefined ? 0 : Math.max(0, Math.floor(now - this.#lastStampMs));
+    // Carry the rounding remainder over to the next entry.
+    this.#lastStampMs = this.#lastStampMs === undefined ? now : this.#lastStampMs + elapsedMs;
+    return { wallMs: Math.max(0, Math.floor(this.#options.clock.wallMs())), elapsedMs };
   }
 
   #handOn(): void {
