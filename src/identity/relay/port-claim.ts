@@ -4,6 +4,7 @@ import { text } from 'node:stream/consumers';
 import { IdentityError } from '../identity-directory.ts';
 
 const timeoutMs = 2_000;
+const takeOverMs = 250;
 
 /**
  * Keeps the relays of two services from passing callers to one port, where one list would open the other's program.
@@ -16,16 +17,23 @@ const timeoutMs = 2_000;
 export async function claimPort(port: number, target: string): Promise<() => void> {
   const path = `\0rollcall-relay-${port}`;
   const server = createServer((socket) => socket.on('error', () => undefined).end(target)).unref();
-  const release = (): void => void server.close();
-  const error = await once(server.listen(path), 'listening').then(
-    () => undefined,
-    (found: NodeJS.ErrnoException) => found,
-  );
-  if (error?.code !== 'EADDRINUSE') return release;
+  const isTaken = (): Promise<boolean> =>
+    once(server.listen(path), 'listening').then(
+      () => false,
+      ({ code }: NodeJS.ErrnoException) => code === 'EADDRINUSE',
+    );
+  if (!(await isTaken())) return () => void server.close();
   const owner = await text(connect({ path, signal: AbortSignal.timeout(timeoutMs) })).catch(() => target);
-  if (owner === target) return release;
-  throw new IdentityError(
-    `the relay of ${JSON.stringify(owner.slice(0, 200))} already passes its callers to port ${port}`,
-    'give this command another port',
-  );
+  if (owner !== target) {
+    throw new IdentityError(
+      `the relay of ${JSON.stringify(owner.slice(0, 200))} already passes its callers to port ${port}`,
+      'give this command another port',
+    );
+  }
+  // Another instance of this service has the claim, and may end first, as in a restart.
+  const takeOver = setInterval(() => server.listening || void isTaken(), takeOverMs).unref();
+  return () => {
+    clearInterval(takeOver);
+    server.close();
+  };
 }
