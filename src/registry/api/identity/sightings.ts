@@ -141,9 +141,10 @@ export class Sightings {
     return isGrowing || clock.monotonicMs() - storedMs >= refreshMs ? news : [];
   }
 
+  /** The reserve of policies allows more services than a response may have. */
   #fitting(): wire.SeenService[] {
     let bytes = 0;
-    return [...this.recent(recentlySeenMs)].filter(({ seen, target }) => {
+    return [...this.recent(recentlySeenMs)].slice(0, max.services).filter(({ seen, target }) => {
       bytes += seen.reduce((sum, { name }) => sum + name.length + 16, target.length);
       return bytes <= responseBytesMax;
     });
