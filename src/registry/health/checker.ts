@@ -210,6 +210,8 @@ export class Checker implements ChecksReport {
 
   /** The oldest check of the first namespace that may start one. Slow checks of one must not delay all others. */
   #next(): Checking | undefined {
+    // Once the reserve is used up too, each due check would otherwise scan all waiting namespaces.
+    if (!fitsReserve(checkerLimits.probesMax, this.#running, () => 0)) return undefined;
     for (const [namespace, [first]] of this.#waiting) {
       const own = (): number => this.#runningByNamespace.get(namespace) ?? 0;
       if (fitsReserve(checkerLimits.probesMax, this.#running, own)) return first;
