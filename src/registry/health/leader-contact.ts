@@ -84,13 +84,13 @@ export class LeaderContact {
       this.#timer = undefined;
       return;
     }
-    const response = await this.#respond();
+    const response = await this.#exchange();
     if (this.#isStopped) return;
     if (response !== undefined) this.#hear(response);
     this.#scheduleRequest(response !== undefined && this.#localStatuses.hasMore ? newsEveryMs : everyMs);
   }
 
-  async #respond(): Promise<ChecksResponse | undefined> {
+  async #exchange(): Promise<ChecksResponse | undefined> {
     const { checks, listeners, replica } = this.#options;
     const leader: MemberId = levelAllows(replica.state.featureLevel, 'callable') ? replica.status().leader : '';
     if (leader === '') return undefined;

@@ -122,7 +122,7 @@ export class ConfigApi {
     return this.#changeOne('ConfigPut', request, caller);
   }
 
-  /** Resolves with whether the key existed. */
+  /** `changed` says whether the key existed. */
   delete({ key, ...request }: DeleteConfigRequest, caller: Caller): Promise<PutConfigResponse> {
     return this.#changeOne('ConfigDelete', { ...request, operation: { kind: 'delete', key } }, caller);
   }

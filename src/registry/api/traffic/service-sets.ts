@@ -23,7 +23,7 @@ export interface ServiceSet {
   readonly registered: number;
   /** Includes the missing instances that pass and are called. */
   readonly callable: number;
-  /** The last change of the service or of a policy for fail-open, warm-up or zones. It is equal on all members, and never decreases. */
+  /** The last change of the service, or of a policy that answers depend on. Equal on all members; never decreases. */
   readonly revision: number;
 }
 
