@@ -127,17 +127,22 @@ export function webServer(options: WebServerOptions): HttpServer {
   });
 }
 
+/** The client's address and port. A trusted proxy gives only the address. */
+function clientOrigin({ headers, socket }: IncomingMessage, { trustedProxies }: WebServerOptions): string {
+  const peer = plainAddress(socket.remoteAddress ?? '');
+  const address = forwardedAddress(peer, String(headers['x-forwarded-for'] ?? ''), trustedProxies);
+  return address === undefined ? `${peer}:${socket.remotePort ?? 0}` : `${address}:0`;
+}
+
 /** Returns a `callerOf` that also counts the request. */
 function callerCounter(
-  { member, trustedProxies }: WebServerOptions,
+  options: WebServerOptions,
   credentials: Credentials,
 ): (via: 'http' | 'consul', request: IncomingMessage, token?: string) => Promise<Caller> {
   return async (via, request, token) => {
-    const { headers, socket } = request;
-    const peer = plainAddress(socket.remoteAddress ?? '');
-    const address = forwardedAddress(peer, String(headers['x-forwarded-for'] ?? ''), trustedProxies) ?? peer;
+    const origin = clientOrigin(request, options);
     const caller = await callerOf(request, credentials, token);
-    member.countRequest(via, { actor: caller.actor, origin: `${address}:0` });
+    options.member.countRequest(via, { actor: caller.actor, origin });
     return caller;
   };
 }
@@ -157,8 +162,9 @@ function localCalls(options: WebServerOptions, credentials: Credentials): Omit<J
       socket.once('close', onClose);
       try {
         const ending = { on: (_event: 'cancelled', listener: () => void) => (left = listener) };
+        // Logins are limited by address, so the clients of a load balancer must not share one.
         const caller = loginMethods.has(name)
-          ? { actor: anonymous, origin: `${socket.remoteAddress}:${socket.remotePort}` }
+          ? { actor: anonymous, origin: clientOrigin(request, options) }
           : await countedCaller('http', request);
         return await member.calls.run(name, message, caller, ending);
       } finally {
