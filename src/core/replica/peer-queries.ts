@@ -12,7 +12,7 @@ export class PeerQueries {
     this.#handlers.set(topic, respond);
   }
 
-  /** See Replica.ask. */
+  /** See Replica.request. */
   request(
     self: MemberId,
     forwarder: Pick<Forwarder, 'request'>,

@@ -62,7 +62,7 @@ export interface ReplicaStorage {
   openHardState(): Promise<HardStateFile>;
   /** @param ifCorrupt Replaces a corrupt state by an empty one. Default: rejects, and changes nothing. */
   openState(ifCorrupt?: 'start-over'): Promise<StateDirectory>;
-  /** Replaces a corrupt or outdated state by the content of its startup cache: see storage/state-rebuild.ts. */
+  /** Replaces a corrupt or outdated state by the content of its startup cache: see state-rebuild.ts. */
   rebuildState(stored: StoredState): Promise<boolean>;
   /** Reads the log for the `openLog` that follows, and changes nothing. Never rejects. */
   readAhead(): Promise<void>;

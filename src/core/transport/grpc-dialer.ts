@@ -121,7 +121,7 @@ export class GrpcDialer {
     call.on('error', () => {});
     call.on('status', ({ code, details, metadata }: StatusObject) => {
       over();
-      if (!hasResponse && code === status.UNAVAILABLE) this.#otherDirection(address);
+      if (!hasResponse && code === status.UNAVAILABLE) this.#togglePlaintext(address);
       if (silent) return;
       silent = true;
       const [rejecter] = metadata.get(rejecterHeader);
@@ -166,7 +166,7 @@ export class GrpcDialer {
         (error: ServiceError | null, response) => {
           timer.cancel();
           over();
-          if (error?.code === status.UNAVAILABLE) this.#otherDirection(address);
+          if (error?.code === status.UNAVAILABLE) this.#togglePlaintext(address);
           if (error === null && response !== undefined) resolve(response);
           else
             reject(new Error(printable(late ? `no answer within ${timeoutMs} ms` : (error?.details ?? 'no answer'))));
@@ -207,7 +207,7 @@ export class GrpcDialer {
     return { client: new Client(address, connection, options), connection };
   }
 
-  #otherDirection(address: string): void {
+  #togglePlaintext(address: string): void {
     if (this.#tls?.allowsPlaintext === true && !this.#plain.delete(address)) this.#plain.add(address);
   }
 

@@ -33,7 +33,7 @@ export interface OutgoingEvents {
   /**
    * The stream has ended, on either side. No event follows.
    *
-   * @param refuser The encoded PeerIdentity of the rejecting member, if the rejection names it.
+   * @param rejecter The encoded PeerIdentity of the rejecting member, if the rejection names it.
    */
   onEnded(reason: string, rejecter?: Uint8Array): void;
 }

@@ -32,7 +32,7 @@ export class KeepAliveCall {
   /** In request order. `#unsent` is the tail that has not been submitted yet. */
   readonly #waiting: Renewal[] = [];
   #unsent: Renewal[] = [];
-  /** Invariant: #unanswered >= #waiting.length; the difference is written and not yet taken by HTTP/2. */
+  /** Invariant: #pending >= #waiting.length; the difference is written and not yet taken by HTTP/2. */
   #pending = 0;
   #turn: Timer | undefined;
   /** The client has finished sending, or its input is now ignored. */

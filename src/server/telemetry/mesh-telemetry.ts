@@ -17,7 +17,7 @@ export interface MeshTelemetryOptions {
 /** Minimum interval between client-triggered log lines of the same kind. */
 const lineEveryMs = 10_000;
 const rejectionLengthMax = 1_000;
-const pending: Partial<Readonly<Record<QueryOutcome, string>>> = {
+const dropWarnings: Partial<Readonly<Record<QueryOutcome, string>>> = {
   unlisted: 'dropped a DNS query: add its network to dns.networks',
   limited:
     'a network makes too many DNS queries: put a cache in front of the members, or raise dns.queriesPerSecondMax',
@@ -62,7 +62,7 @@ export class MeshTelemetry implements XdsObserver {
 
   readonly queried = (outcome: QueryOutcome, address: string): void => {
     this.#options.metrics.dnsQueries.inc({ outcome });
-    const message = pending[outcome];
+    const message = dropWarnings[outcome];
     if (message === undefined) return;
     this.#options.incidents?.note('dns-dropped', 'DNS queries are dropped', `${address}: ${message}`);
     this.#warn(outcome, message, { address });

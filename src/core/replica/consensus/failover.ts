@@ -85,11 +85,11 @@ export class Failover {
         this.#probing = false;
         // Another member may lead by now. If the same leader has returned, `connected` was called.
         if (this.#stopped || this.#options.leader() !== peer) return;
-        const rejects = isEvidence(result);
+        const isRefused = isEvidence(result);
         // This member may notice the end of the second stream a moment later.
-        if (rejects && !this.#options.isConnected(peer)) this.#suspect(peer);
+        if (isRefused && !this.#options.isConnected(peer)) this.#suspect(peer);
         else if (probesLeft > 1) {
-          this.#after(rejects ? otherStreamMs : probeAgainMs, () => this.#look(peer, probesLeft - 1));
+          this.#after(isRefused ? otherStreamMs : probeAgainMs, () => this.#look(peer, probesLeft - 1));
         }
       },
       (error: unknown) => this.#options.onFatal(error),

@@ -94,7 +94,7 @@ export class SkippedEntries {
     this.#dropFlushed();
     const { lastIndex } = this.#options.recovered.consensus;
     for (const entry of this.#named) {
-      if (entry.index > lastIndex) this.#reportAborted(entry, `the log ends at ${lastIndex}`);
+      if (entry.index > lastIndex) this.#reportNotSkipped(entry, `the log ends at ${lastIndex}`);
     }
   }
 
@@ -105,7 +105,7 @@ export class SkippedEntries {
     const problem = problemOf(named, next);
     if (problem !== '') {
       this.#named = this.#named.filter((entry) => entry !== named);
-      this.#reportAborted(named, problem);
+      this.#reportNotSkipped(named, problem);
       return true;
     }
     if (this.#open?.entry !== named) {
@@ -193,7 +193,7 @@ export class SkippedEntries {
     this.#named = this.#named.filter(({ index }) => index > flushed);
   }
 
-  #reportAborted(entry: EntryName, problem: string): void {
+  #reportNotSkipped(entry: EntryName, problem: string): void {
     this.#options.observer.event({ kind: 'skip-void', entry: formatEntryName(entry), problem });
   }
 

@@ -40,7 +40,7 @@ export interface WriteCallsOptions {
   readonly memberId: MemberId;
   readonly timeoutTicks: number;
   readonly propose: (id: number, data: Uint8Array) => void;
-  /** See Forwarder.ask. */
+  /** See Forwarder.request. */
   readonly request: (
     to: MemberId,
     request: ForwardRequest,

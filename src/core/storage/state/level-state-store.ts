@@ -116,7 +116,7 @@ export class LevelStateStore implements StateStore {
   /** All records, packed for `unpackRecords`. Each block is valid until the next one is asked for. */
   async *readPacked(): AsyncIterable<Buffer> {
     const packer = new BlockPacker();
-    const batches = readEnvelope(this.#database, this.#path, startupCacheBatchMax, undefined, allKeys);
+    const batches = readEnvelopes(this.#database, this.#path, startupCacheBatchMax, undefined, allKeys);
     for await (const pairs of this.#stop.guardEach(batches)) {
       for (const pair of pairs) if (packer.addEnvelope(pair[0], pair[1])) yield packer.takeRecords();
     }
@@ -349,12 +349,12 @@ async function* readPairs(
   snapshot: LevelSnapshot | undefined,
   keys: KeyRange = allKeys,
 ): AsyncGenerator<readonly StateChange[], void, undefined> {
-  for await (const pairs of readEnvelope(database, path, batchMax, snapshot, keys)) {
+  for await (const pairs of readEnvelopes(database, path, batchMax, snapshot, keys)) {
     yield pairs.map(([key, envelope]) => ({ key, value: decodeEnvelope(key, envelope, path) }));
   }
 }
 
-async function* readEnvelope(
+async function* readEnvelopes(
   database: LevelDatabase,
   path: string,
   batchMax: number,
