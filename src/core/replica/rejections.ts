@@ -3,7 +3,7 @@ import { fitsReserve } from '../../domain/limits/reserve.ts';
 import { specOf, statusOf, statusUp, weightIn } from '../state-machine/codecs/view-codec.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
 import { drainTableName } from '../state-machine/tables/drain-table.ts';
-import { policyTableName } from '../state-machine/tables/policy-table.ts';
+import { callerRuleOf, type PolicyCommand, policyTableName } from '../state-machine/tables/policy-table.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { FullMember } from './serving/full-disk.ts';
 import { type Command, type InstanceName, mayGrantLease, mayGrow } from '../state-machine/types.ts';
@@ -17,6 +17,8 @@ export const growthLimits = {
 
 /** How much a spec may grow, for example by a reason, when its instance goes out of service. */
 const statusReportBytesMax = 256;
+/** The total length of the callers to which a rule may grow in a full cluster. */
+const shortRuleLengthMax = 4_096;
 
 /** The error for calls before the member serves. */
 export function bootstrapping(waitingFor: string): RollcallError {
@@ -93,7 +95,18 @@ export function needsSpace(command: Command, state: Registry): boolean {
   const { body } = command;
   // Drains and routes are allowed: they are few, and steer traffic away from failures.
   const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
-  return !isOfTraffic && addsData(command, state);
+  if (!isOfTraffic) return addsData(command, state);
+  return body.table === policyTableName && enlargesLongRule(body.command, state);
+}
+
+/** A rule for callers is the one policy that can be large: 200 kB. */
+function enlargesLongRule(encoded: Uint8Array, state: Registry): boolean {
+  const table = state.table(policyTableName);
+  const command = table.readCommand(encoded) as PolicyCommand;
+  if (command.kind === 'forget-route' || command.policy.kind !== 'callers') return false;
+  const lengthOf = (callers: readonly string[] = []): number => callers.join('').length;
+  const length = lengthOf(command.policy.callers);
+  return length > shortRuleLengthMax && length > lengthOf(callerRuleOf(table, command)?.callers);
 }
 
 /** Throws if the command needs memory on members that have used up their budgets. */

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { checkGrowthLimits, rejectOnFullDisk, rejectOnFullMemory } from '../../../src/core/replica/rejections.ts';
+import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { rejectionOf, specBytes } from '../../kit/support/api/requests.ts';
 import { command, Driver, nameOf } from '../../kit/support/state-machine/driver.ts';
@@ -39,4 +40,19 @@ it.each([
     ].map(rejectionOf);
     expect(rejections.map((reason) => reason === '')).toEqual([isAccepted, isAccepted, isAccepted]);
   }
+});
+
+it('a full cluster rejects only those changes of a rule that enlarge a long list of callers', () => {
+  const driver = new Driver();
+  const rule = (length: number): CommandBody => {
+    const names = { identity: 'spiffe://a/web', serverName: '', clusterId: '' };
+    const policy = { kind: 'callers', mode: 'enforce', callers: ['x'.repeat(length)], ...names } as const;
+    const encoded = encodePolicyCommand({ kind: 'set', namespace: 'default', service: 'web', policy });
+    return { kind: 'change-table', table: policyTableName, command: encoded };
+  };
+  const isAccepted = (length: number): boolean =>
+    rejectionOf(() => rejectOnFullMemory(command(rule(length)), driver.state, ['a'])) === '';
+  expect([4_096, 4_097].map(isAccepted)).toEqual([true, false]);
+  driver.apply(rule(9_000));
+  expect([8_000, 9_000, 9_001].map(isAccepted)).toEqual([true, true, false]);
 });
