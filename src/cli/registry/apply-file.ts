@@ -91,6 +91,14 @@ function textOrKeys<T>(
   });
 }
 
+/** `z.record` would drop the key `__proto__`. */
+const metadata = z
+  .preprocess(
+    (written) => (written instanceof Object && !Array.isArray(written) ? new Map(Object.entries(written)) : written),
+    z.map(z.string(), text(), { error: 'write keys with their values, such as { role: primary }' }),
+  )
+  .transform((pairs) => Object.fromEntries(pairs));
+
 const endpoint = textOrKeys<Endpoint>(
   (written) => (typeof written === 'string' ? written : pairAsText(written)),
   parseEndpoint,
@@ -128,9 +136,7 @@ const instanceSchema = z.strictObject(
       max: 64,
       tooMany: 'has too many elements; write at most 64',
     }).optional(),
-    metadata: z
-      .record(z.string(), text(), { error: 'write keys with their values, such as { role: primary }' })
-      .optional(),
+    metadata: metadata.optional(),
     region: text().optional(),
     zone: text().optional(),
     status: z

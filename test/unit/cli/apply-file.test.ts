@@ -23,6 +23,14 @@ async function problemsOf(text: string): Promise<string[]> {
 }
 
 describe('instance files', () => {
+  it('keeps a metadata key that JavaScript treats specially', async () => {
+    const [declared] = await parseDeclared(`${one}metadata: { __proto__: p, k: v }\n`, 'f.yaml', 'default');
+    expect(Object.entries(declared?.instance.metadata ?? {})).toEqual([
+      ['__proto__', 'p'],
+      ['k', 'v'],
+    ]);
+  });
+
   it('reads one instance, many documents, lists, and JSON', async () => {
     const item = `- ${one.trim().replaceAll('\n', '\n  ')}\n  namespace: other\n`;
     const list = `---\n# nothing but a comment\n---\ninstances:\n${item}`;
