@@ -16,6 +16,8 @@ const releaseLimits = {
   everyMs: 60_000,
   /** Collecting a larger heap would delay calls for too long. */
   objectBytesMax: 96 * mib,
+  /** A release takes about three times as long as a collection, and a pause of 250 ms counts as a stall. */
+  collectionMsMax: 80,
 } as const;
 
 export interface IdleSources {
@@ -34,6 +36,7 @@ export class IdleRelease {
   #checked = { ms: -Infinity, busyMs: 0 };
   #idleChecks = 0;
   #releasedMs = -Infinity;
+  #collectionMs = 0;
 
   constructor(clock: Clock, sources: IdleSources) {
     this.#clock = clock;
@@ -59,8 +62,12 @@ export class IdleRelease {
   #takeStep(step: number, nowMs: number): void {
     const { allocator, heap } = this.#sources;
     this.#releasedMs = nowMs;
-    if (step < 2 && heap.objectBytes() <= releaseLimits.objectBytesMax)
-      return heap.collect(step === 0 ? 'all' : 'release');
+    if (step === 0 && heap.objectBytes() <= releaseLimits.objectBytesMax) {
+      heap.collect('all');
+      this.#collectionMs = this.#clock.monotonicMs() - nowMs;
+      return;
+    }
+    if (step === 1 && this.#collectionMs <= releaseLimits.collectionMsMax) return heap.collect('release');
     allocator?.trim();
     [this.#leastBytes, this.#idleChecks] = [Infinity, 0];
   }

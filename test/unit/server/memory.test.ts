@@ -85,7 +85,7 @@ describe('the limit of the container', () => {
 
 function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMib = Infinity, canTrim = false } = {}) {
   const clock = new ManualClock();
-  const sizes = { live: 20, young: 0, old: 0, resident: 192, busyMs: 0 };
+  const sizes = { live: 20, young: 0, old: 0, resident: 192, busyMs: 0, pauseMs: 0 };
   const collections: string[] = [];
   const heap: Heap = {
     bytes: () => (sizes.live + sizes.young + sizes.old) * mib,
@@ -93,6 +93,7 @@ function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMi
     objectBytesMax: () => heapMib * mib,
     collect: (generation) => {
       collections.push(generation);
+      clock.advance(sizes.pauseMs);
       sizes.young = 0;
       if (generation === 'all') sizes.old = 0;
     },
@@ -142,7 +143,10 @@ describe('the memory of the process', () => {
     Object.assign(sizes, { live: 100, resident: 260 });
     expect(usedLater(30)).toBe(260);
     // This heap is too large for a forced collection.
-    expect([usedLater(30), collections]).toEqual([200, ['all', 'release']]);
+    expect([usedLater(30), collections.splice(0)]).toEqual([200, ['all', 'release']]);
+    // After a slow collection, a release would stall the member.
+    Object.assign(sizes, { live: 60, resident: 260, pauseMs: 81 });
+    expect([usedLater(70), collections]).toEqual([160, ['all']]);
   });
 
   it('gives responses half of the reserve of a full member, and measures before it rejects one', () => {
