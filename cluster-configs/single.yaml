@@ -33,8 +33,8 @@ listen:
   # Further host names by which clients call listen.web, such as ["registry.example.com"]. The member knows those in
   # initialMembers and in its certificate. Default: []
   webNames: []
-  # Load balancers in front of listen.web, such as ["10.0.0.10"]. Consul's API takes the caller's node from their
-  # X-Forwarded-For. Default: []
+  # Load balancers in front of listen.web, such as ["10.0.0.10"]. Their X-Forwarded-For gives the caller's node in
+  # Consul's API, and the address of a company login. Default: []
   trustedProxies: []
   # DNS over UDP and TCP, such as 127.0.0.1:7453. Empty: this port is off. Default: ""
   dns: ""
