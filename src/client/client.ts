@@ -153,9 +153,9 @@ export class RollcallClient {
     this.#fetched = new KeptResolvers(open, clock, callTimeoutMs);
     const cache = directory ? new CacheFiles({ directory, servers: given, warn: defaults.warn, ...shared }) : undefined;
     const follows = new FollowStream({ pool, ...shared });
-    const watchSet = this.watchSet.bind(this);
+    const feeds = { follows, watchSet: this.watchSet.bind(this), cache, rules: new Map() };
     const identity = identityFrom(options, clock, defaults.warn);
-    this.#resolving = { follows, watchSet, cache, identity, spans: this.#spans, reporter: this.#reporter, ...shared };
+    this.#resolving = { ...feeds, identity, spans: this.#spans, reporter: this.#reporter, ...shared };
     this.config = new ConfigOrders(this.#send, { pool, cache, ...shared });
     this.#watchStream = new WatchStream({ pool, clock, random, failFast });
     this.#locks = new Locks({ client: this, send: this.#send, pool, clock, random, callTimeoutMs });

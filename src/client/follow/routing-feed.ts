@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
-import { type CallerRule, heldAfter } from '../../domain/security/caller-rule.ts';
+import { callerModes, heldAfter } from '../../domain/security/caller-rule.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import type { CacheFile, CacheFiles } from '../cache-files.ts';
 import type { ClientDefaults } from '../client-defaults.ts';
@@ -16,6 +16,12 @@ import type { RoutingAnswer } from './routing-answer.ts';
 import { WatchRouting } from './watch-routing.ts';
 
 /**
+ * A caller rule, with the response after which it was held.
+ * @internal
+ */
+export type HeldRule = Pick<RoutingAnswer, 'clusterId' | 'revision' | 'rule'>;
+
+/**
  * What the feeds of one client share.
  * @internal
  */
@@ -23,6 +29,8 @@ export interface FeedParts {
   readonly follows: FollowStream;
   readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
   readonly cache: CacheFiles | undefined;
+  /** Of the services that have a rule. New resolvers start with it, also those without a cache file. */
+  readonly rules: Map<string, HeldRule>;
   readonly defaults: ClientDefaults;
   readonly clock: Clock;
   readonly random: Random;
@@ -47,13 +55,14 @@ export class RoutingFeed implements Follower {
   readonly #parts: FeedParts;
   readonly #listener: FeedListener;
   readonly #cache: CacheFile<RoutingAnswer> | undefined;
+  readonly #ruleKey: string;
   /** Decides the subset under a limit. */
   readonly #seed: string;
   readonly #instancesKnown: Promise<void>;
   #onInstancesKnown = (): void => undefined;
   #last: { readonly clusterId: string; revision: number; atMs: number; readonly isCached: boolean } | undefined;
   #consistency: Consistency = 'linearizable';
-  #rule: CallerRule | undefined;
+  #held: HeldRule | undefined;
   #usesWatch = false;
   /** The last answer was outdated, and the follow was opened again. */
   #isRereading = false;
@@ -71,6 +80,7 @@ export class RoutingFeed implements Follower {
     this.#instancesKnown = new Promise((resolve) => (this.#onInstancesKnown = resolve));
     const { query, ...rest } = this.request();
     this.#cache = options.isTemporary ? undefined : parts.cache?.file('instances', { ...rest, ...query, caller: '' });
+    this.#ruleKey = `${query?.cluster}/${query?.namespace}/${service}`;
   }
 
   /** @throws ClientError if the client is closed, or has too many resolvers. */
@@ -106,9 +116,9 @@ export class RoutingFeed implements Follower {
     return [...(this.#loaded?.candidates.values() ?? [])];
   }
 
-  /** Writes the cache file, unless the answer came from there. */
+  /** Writes the cache file, unless the answer came from there or is older than the held rule. */
   save(answer: RoutingAnswer): void {
-    if (this.#last?.isCached === false) this.#cache?.write(answer);
+    if (this.#last?.isCached === false && !isBehind(answer, this.#held)) this.#cache?.write(answer);
   }
 
   /**
@@ -157,7 +167,9 @@ export class RoutingFeed implements Follower {
       this.#closeWatch();
       this.#loaded = undefined;
     }
-    this.#rule = heldAfter(this.#heldRule(), answer.rule, answer.clusterId);
+    const { clusterId, revision, rule } = answer;
+    const held = this.#heldRule();
+    this.#hold(isBehind(answer, held) ? held : { clusterId, revision, rule: heldAfter(held?.rule, rule, clusterId) });
     this.#deliver(answer, ageMs, false);
   }
 
@@ -233,13 +245,22 @@ export class RoutingFeed implements Follower {
     const awaitsFallback = answer.targets.length === 0 && watch.isPending && (isFirst || this.#last === undefined);
     if (awaitsFallback || this.#isOutdated(answer)) return;
     // A watch has no rule, so it changes none.
-    this.#rule = this.#heldRule();
+    this.#hold(this.#heldRule());
     this.#deliver(answer, watch.set.ageMs ?? 0, false);
   }
 
-  /** Before the first answer, that of the cache file: a restart must not weaken a rule either. */
-  #heldRule(): CallerRule | undefined {
-    return this.#last === undefined ? this.#cache?.read({ isQuiet: true })?.value.rule : this.#rule;
+  /** Before the first answer, the stronger of the client's and the cache file's: a new start must not weaken a rule. */
+  #heldRule(): HeldRule | undefined {
+    if (this.#last !== undefined) return this.#held;
+    const shared = this.#parts.rules.get(this.#ruleKey);
+    const cached = this.#cache?.read({ isQuiet: true })?.value;
+    return strengthOf(cached) > strengthOf(shared) ? cached : shared;
+  }
+
+  #hold(held: HeldRule | undefined): void {
+    this.#held = held;
+    if (held?.rule === undefined) this.#parts.rules.delete(this.#ruleKey);
+    else this.#parts.rules.set(this.#ruleKey, held);
   }
 
   #allowStale(): void {
@@ -257,7 +278,7 @@ export class RoutingFeed implements Follower {
     this.#parts.defaults.warn(
       `no member responds; using the instances of ${this.#service} that were cached ${seconds} s ago`,
     );
-    this.#rule = found.value.rule;
+    this.#hold(this.#heldRule());
     this.#deliver(found.value, found.ageMs, true);
   }
 
@@ -270,6 +291,16 @@ export class RoutingFeed implements Follower {
     const { clusterId, revision } = answer;
     this.#last = { clusterId, revision, atMs: this.#parts.clock.monotonicMs() - ageMs, isCached };
     this.failure = undefined;
-    this.#listener.onAnswer(answer.rule === this.#rule ? answer : { ...answer, rule: this.#rule });
+    const rule = this.#held?.rule;
+    this.#listener.onAnswer(answer.rule === rule ? answer : { ...answer, rule });
   }
+}
+
+/** A stale read may come from a member that has not yet applied the held rule. */
+function isBehind({ clusterId, revision }: RoutingAnswer, held: HeldRule | undefined): boolean {
+  return held?.rule !== undefined && clusterId === held.clusterId && revision < held.revision;
+}
+
+function strengthOf(held: HeldRule | undefined): number {
+  return held?.rule === undefined ? -1 : callerModes.indexOf(held.rule.mode);
 }
