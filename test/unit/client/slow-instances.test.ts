@@ -1,6 +1,8 @@
 // The default policy of a resolver, on virtual time.
+import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
+import { observedPicker } from '../../../src/client/grpc-js/observed-picker.ts';
 import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
@@ -116,4 +118,29 @@ it('keeps the shares of a slow canary and of a slow zone', async () => {
   const usual = await calls(web);
   const slow = await calls(web, { slow: 'ps' });
   for (const id of 'prs') expect(Math.abs(Number(slow[id]) - Number(usual[id]))).toBeLessThan(5);
+});
+
+it.each([
+  ['OK', true],
+  ['NOT_FOUND', false],
+  ['UNAUTHENTICATED', false],
+  ['CANCELLED', false],
+] as const)('takes a fast gRPC call with the status %s as proof of speed: %s', async (name, isProof) => {
+  await add('pq');
+  const web = await resolver();
+  const endpointAt = (address: string) => web.endpoints.find(({ id }) => id === address);
+  const call = async (id: string, durationMs: number, code: grpc.status): Promise<void> => {
+    const result = { pickResultType: grpc.experimental.PickResultType.COMPLETE, subchannel: { getAddress: () => id } };
+    const inner = { pick: () => result as unknown as grpc.experimental.PickResult };
+    const picker = observedPicker(grpc, inner, { resolver: web, clock: net.clock, endpointAt });
+    const { onCallEnded, onCallStarted } = picker.pick({ metadata: new grpc.Metadata(), extraPickInfo: {} });
+    onCallStarted?.();
+    await net.elapse(durationMs);
+    onCallEnded?.(code, '', new grpc.Metadata());
+  };
+  for (let i = 0; i < 20; i++) {
+    await call('p', 200, grpc.status.OK);
+    await call('q', 10, grpc.status[name]);
+  }
+  expect(Array.from({ length: 20 }, () => web.passesOver('p')).includes(true)).toBe(isProof);
 });
