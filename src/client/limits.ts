@@ -153,7 +153,7 @@ export const clientLimits = {
   sessionCloseAnswerMs: 5_000,
   /** A call that is cancelled sooner, such as a hedged one, is no error. A later cancellation is taken as a timeout. */
   cancelledMsMax: 1_000,
-  /** So do earlier cancellations, after this many calls in a row to an instance without a success. */
+  /** After this many calls in a row to an instance without a success, every cancellation is taken as a timeout. */
   cancelledInRowMax: 15,
   /** How long a member may take to end an abandoned stream before the client cancels it. */
   sessionLeaveMs: 1_000,

@@ -48,7 +48,7 @@ export interface AffectedService {
   readonly kinds: readonly string[];
 }
 
-/** Everything is healthy only if no problem is open and there are no gaps. */
+/** A host whose instances have expired or crashed. */
 export interface LostHost {
   readonly host: string;
   readonly zone: string;
@@ -57,6 +57,7 @@ export interface LostHost {
   readonly sinceMs: number;
 }
 
+/** Everything is healthy only if no problem is open and there are no gaps. */
 export interface ProblemsListed {
   /** At most 500: the open ones by severity, then those that have ended in the last 15 minutes. */
   readonly problems: readonly Problem[];

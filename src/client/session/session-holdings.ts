@@ -67,7 +67,7 @@ export class SessionHoldings {
   /**
    * Handles a loss notice, and returns the operations that verify it.
    *
-   * @param underWay Operations in flight. Notices about their instances are deferred until the response.
+   * @param inFlight Operations in flight. Notices about their instances are deferred until the response.
    */
   notice(notice: LostNotice, inFlight: readonly Operation[]): Operation[] {
     const key = keyOf(notice.name);
@@ -93,7 +93,7 @@ export class SessionHoldings {
   /**
    * Returns operations that check whether each instance is still registered.
    *
-   * @param underWay Operations in flight. Their instances are checked after the response, because a replayed response
+   * @param inFlight Operations in flight. Their instances are checked after the response, because a replayed response
    * shows only the write's effect, not later changes.
    */
   verifyAll(inFlight: readonly Operation[]): Operation[] {

@@ -38,7 +38,7 @@ export class SessionMove {
     return this.#stream.startedMs + this.#timeoutMs;
   }
 
-  /** @param patienceMs The timeout for opening the stream. */
+  /** @param timeoutMs The timeout for opening the stream. */
   begin(route: number, slots: OpenSlots, timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#slot = slots.enter(() => {

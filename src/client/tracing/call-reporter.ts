@@ -8,7 +8,10 @@ import { clientLimits } from '../limits.ts';
 import { detailedDigests, totalDigests } from './call-digests.ts';
 import { CallMeter } from './call-meter.ts';
 
-/** @internal */
+/**
+ * Released from this module: programs may import it.
+ * @internal
+ */
 export { CallMeter };
 
 interface Name {
