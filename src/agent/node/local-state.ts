@@ -109,6 +109,18 @@ export class LocalState {
     return this.#running.get(keyOf(check));
   }
 
+  /**
+   * Whether a check removes its service. Nothing undoes that, so a pending check or result must first be accepted,
+   * unless the members have never had the service.
+   */
+  isOverdue(check: LocalCheck): boolean {
+    if (this.running(check)?.isOverdue !== true) return false;
+    const { pending } = this;
+    if ((pending.get('check', check) ?? pending.get('result', check)) === undefined) return true;
+    const service = { service: check.service, id: check.serviceId };
+    return pending.get('service', service) !== undefined && !pending.existed('service', service);
+  }
+
   servicesWithId(id: string): readonly LocalService[] {
     return [...this.services.values()].filter((each) => each.id === id);
   }

@@ -204,7 +204,7 @@ export class NodeSync {
     const { state } = this;
     for (const check of state.checks.values()) {
       const service = ownerOf(check);
-      if (!state.services.has(keyOf(service)) || state.running(check)?.isOverdue !== true) continue;
+      if (!state.services.has(keyOf(service)) || !state.isOverdue(check)) continue;
       this.#options.log.warn(`deregistered service ${JSON.stringify(service.id)}: its check was critical for too long`);
       state.removeService(service);
       if (this.#overdue.size < nodeLimits.servicesMax) this.#overdue.add(keyOf(service));

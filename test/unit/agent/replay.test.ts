@@ -45,10 +45,18 @@ async function reconnect(): Promise<void> {
 const revoke = (): Promise<void> => cluster.changeAccess({ kind: 'revoke-token', name: 'web' });
 const removeRole = (): Promise<void> =>
   cluster.changeAccess({ kind: 'put-role', name: 'web', rules: [], identities: [] });
+const narrowRole = (): Promise<void> =>
+  cluster.changeAccess({
+    kind: 'put-role',
+    name: 'web',
+    rules: [{ verbs: ['read', 'register'], kind: 'service', name: 'default/db' }],
+    identities: ['token:web'],
+  });
 
 describe.each([
   ['a revoked token', revoke, undefined],
   ['a token without its role', removeRole, undefined],
+  ['a token whose role names another service', narrowRole, undefined],
   ['a revoked token below feature level 10', revoke, 9],
 ])('%s changes nothing in an outage', (_, withdraw, level) => {
   it.for<readonly [string, ...Request[]]>([
@@ -92,6 +100,33 @@ describe('an agent', () => {
     await agent.put(register, { Name: 'web2', Port: 3 }, 'next');
     await reconnect();
     expect(await atMembers()).toEqual(['web/web:1 alive=critical', 'web2/web2:3']);
+  });
+
+  const fatal = { Name: 'fatal', ServiceID: 'web', TTL: '100h', DeregisterCriticalServiceAfter: '1m' };
+
+  it.for<readonly [string, Request]>([
+    ['a new check', ['agent/check/register', { ...fatal, Name: 'more' }]],
+    ['a heartbeat', ['agent/check/fail/fatal']],
+  ])('removes no service for %s of a revoked token, however long the outage lasts', async ([, [path, body]]) => {
+    await agent.put('agent/check/register', { ...fatal, Status: 'passing' }, 'web');
+    agent.failAll('refusing');
+    await revoke();
+    await agent.put(path, body, 'web');
+    await cluster.run(75_000);
+    await reconnect();
+    await cluster.run(12_000);
+    expect(await atMembers()).toEqual([expect.stringMatching(/^web\/web:1 alive=\w+ fatal=\w+$/)]);
+  });
+
+  it('removes a service that has failed in an outage, at once if the members have never had it', async () => {
+    agent.failAll('refusing');
+    await agent.put('agent/check/register', fatal, 'web');
+    await agent.put(register, { Name: 'web2', Check: { ...fatal, CheckID: 'other' } }, 'web');
+    await cluster.run(75_000);
+    expect(agent.saved?.services.map(({ id }) => id)).not.toContain('web2');
+    await reconnect();
+    await cluster.run(12_000);
+    expect([await atMembers(), agent.saved?.services, agent.saved?.pending]).toEqual([[], [], []]);
   });
 
   it('fails a reload only for definitions from files', async () => {
