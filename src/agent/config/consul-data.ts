@@ -4,8 +4,16 @@ import { Fields } from '../../frontends/consul/body.ts';
 import { isScript } from '../checks/check-plan.ts';
 import { statusOf, truncated } from '../checks/check-result.ts';
 import { type AgentLog, messageOf } from '../log.ts';
-import { type Body, parseCheck, parseService, serviceWithId, type Source } from '../node/definitions.ts';
-import type { LocalCheck, Maintenance, SavedState } from '../node/local-state.ts';
+import {
+  type Body,
+  type LocalCheck,
+  type Maintenance,
+  parseCheck,
+  parseService,
+  serviceWithId,
+  type Source,
+} from '../node/definitions.ts';
+import type { SavedState } from '../node/local-state.ts';
 import { type ConsulConfig, tokenNames, type Tokens } from './consul-config.ts';
 
 /**

@@ -17,9 +17,10 @@ import {
   type Definitions,
   type Identified,
   keyOf,
+  type LocalService,
   memberBodyOf,
 } from './definitions.ts';
-import { type LocalService, type LocalState, nodeItself } from './local-state.ts';
+import { type LocalState, nodeItself } from './local-state.ts';
 import { servicesMeant } from './shared-ids.ts';
 
 const notRun: CheckResult = { status: 'critical', output: 'The check has not run since the agent started' };

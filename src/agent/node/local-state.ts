@@ -20,8 +20,6 @@ import {
 } from './definitions.ts';
 import { type PendingChange, PendingChanges } from './pending-changes.ts';
 
-export type { LocalCheck, LocalService, Maintenance } from './definitions.ts';
-
 /** Cluster properties reported by the last sync. */
 export interface ClusterFacts {
   readonly datacenter: string;

@@ -10,9 +10,8 @@ import type { Forwarder } from '../members/forwarder.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import { type MemberPool, Unavailable } from '../members/member-pool.ts';
 import { hasLeader, type MemberRequest, type MemberResponse } from '../members/transport.ts';
-import { serviceNameIn } from './definitions.ts';
+import { type LocalService, serviceNameIn } from './definitions.ts';
 import type { LocalEntries } from './local-entries.ts';
-import type { LocalService } from './local-state.ts';
 import type { NodeSync } from './node-sync.ts';
 import { ambiguousId, servicesMeant } from './shared-ids.ts';
 

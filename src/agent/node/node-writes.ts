@@ -9,9 +9,19 @@ import { type CheckResult, statusOf, truncated } from '../checks/check-result.ts
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import { type MemberPool, type SendOptions, Unavailable } from '../members/member-pool.ts';
 import { type MemberRequest, type MemberResponse, ok } from '../members/transport.ts';
-import { type Definitions, type Identified, keyOf, parseCheck, parseService, planFor } from './definitions.ts';
+import {
+  type Definitions,
+  type Identified,
+  keyOf,
+  type LocalCheck,
+  type LocalService,
+  type Maintenance,
+  parseCheck,
+  parseService,
+  planFor,
+} from './definitions.ts';
 import type { LocalEntries } from './local-entries.ts';
-import { type LocalCheck, type LocalService, type Maintenance, nodeItself } from './local-state.ts';
+import { nodeItself } from './local-state.ts';
 import type { NodeSync } from './node-sync.ts';
 import { chosenIn, scopedRequest } from './registrar.ts';
 import { checkUnambiguous } from './shared-ids.ts';

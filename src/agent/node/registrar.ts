@@ -2,8 +2,17 @@ import { agentParameters, type WriteResponse } from '../../frontends/consul/agen
 import type { CheckResult } from '../checks/check-result.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import type { MemberRequest, MemberResponse } from '../members/transport.ts';
-import { type Definitions, type Identified, keyOf, memberBodyOf, type ServiceDefinition } from './definitions.ts';
-import { type LocalCheck, type LocalService, type LocalState, type Maintenance, nodeItself } from './local-state.ts';
+import {
+  type Definitions,
+  type Identified,
+  keyOf,
+  type LocalCheck,
+  type LocalService,
+  type Maintenance,
+  memberBodyOf,
+  type ServiceDefinition,
+} from './definitions.ts';
+import { type LocalState, nodeItself } from './local-state.ts';
 import { keepToken } from './spare-tokens.ts';
 
 export interface RegisterOptions {

@@ -1,6 +1,6 @@
 import { BadRequest } from '../../frontends/consul/parameters.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
-import type { LocalCheck, LocalService } from './local-state.ts';
+import type { LocalCheck, LocalService } from './definitions.ts';
 
 // Teams that share the agent may use one id for different services. These functions resolve such an id for a token.
 
