@@ -7,16 +7,18 @@ import { type Finding, finding } from './finding.ts';
 const subjectsMax = { namespace: 10, all: 100 } as const;
 const repeatedWithinMs = 60_000;
 
+interface Incident {
+  readonly fields: Partial<Finding>;
+  readonly untilMs: number;
+}
+
 /**
  * Events on this member that leave no state behind. One of a kind that must last counts for a minute, so it is listed
  * only if it repeats. Any other counts for `thresholds.recentMs`.
  */
 export class Incidents {
   readonly #clock: Clock;
-  readonly #byKind = new Map<
-    ProblemKind,
-    Map<string, { readonly fields: Partial<Finding>; readonly untilMs: number }>
-  >();
+  readonly #byKind = new Map<ProblemKind, Map<string, Incident>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -27,7 +29,7 @@ export class Incidents {
    * @param target The affected service, if there is one.
    */
   note(kind: ProblemKind, title: string, evidence: string, name: string = '', target: string = ''): void {
-    const own = this.#byKind.get(kind) ?? new Map<string, never>();
+    const own = this.#byKind.get(kind) ?? new Map<string, Incident>();
     if (!own.has(name)) {
       const prefix = target.slice(0, target.indexOf('/') + 1);
       const neighbours = [...own.values()].filter(({ fields }) => fields.target?.startsWith(prefix));
@@ -35,7 +37,7 @@ export class Incidents {
     }
     const untilMs =
       this.#clock.monotonicMs() + (problemKinds[kind].seconds > 0 ? repeatedWithinMs : thresholds.recentMs);
-    this.#byKind.set(kind, own).get(kind)?.set(name, { fields: { title, evidence, name, target }, untilMs });
+    this.#byKind.set(kind, own.set(name, { fields: { title, evidence, name, target }, untilMs }));
   }
 
   *findings(): Generator<Finding> {
