@@ -68,6 +68,7 @@ export async function readDump(client: RollcallClient, only: string | undefined,
   const parts: Part[] = [];
   if (only === undefined && (await permissions.isAdministrator())) parts.push(await readAccess(dumping));
   else if (only === undefined) notes.push('left out the roles, and all that you may not read');
+  else if (!(await permissions.mayReadAll(only))) notes.push(`left out all in ${only} that you may not read`);
   for (const namespace of only === undefined ? all : [only]) {
     const instances = withInstances.includes(namespace) ? await readInstances(dumping, namespace, permissions) : [];
     const policies = policiesIn(dumping, stored ?? noPolicies, namespace);

@@ -53,6 +53,11 @@ export class Permissions {
     return this.#has(needOf('change', object));
   }
 
+  async mayReadAll(namespace: string): Promise<boolean> {
+    const all = { verb: 'read', namespace, name: '*' } as const;
+    return (await this.#has({ ...all, records: 'service' })) && this.#has({ ...all, records: 'key' });
+  }
+
   mayLock(namespace: string, name: string): Promise<boolean> {
     return this.#has({ verb: 'configure', records: 'lock', namespace, name });
   }

@@ -11,6 +11,7 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { bytesOf } from '../input-file.ts';
 import type { KeyFile, KeyFormat } from './key-file.ts';
 import { counted } from '../../base/text/quantities.ts';
+import { notePartialList } from '../registry/all-namespaces.ts';
 
 interface ExportFlags {
   readonly prefix?: string;
@@ -99,7 +100,11 @@ async function readKeys(file: string, { format, prefix = '' }: ImportFlags, { io
 
 async function exportKeys(context: CliContext, { format, prefix = '', reveal }: ExportFlags): Promise<void> {
   const { namespace, output } = context;
-  const listed = await withRetryNotices(context, (client) => client.config.list({ namespace, prefix }));
+  const listed = await withRetryNotices(context, async (client) => {
+    const found = await client.config.list({ namespace, prefix });
+    await notePartialList(client, context, 'key', { prefix });
+    return found;
+  });
   const entries = listed.entries.filter(({ lock }) => lock !== true);
   const chosen = format ?? (output.wanted === 'json' ? 'json' : 'yaml');
   const isForVariables = chosen === 'env' || chosen === 'docker';

@@ -11,7 +11,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { counted, formatBytes } from '../../base/text/quantities.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
-import { inNamespaces, listedNamespace, namespaceColumns } from '../registry/all-namespaces.ts';
+import { inNamespaces, listedNamespace, namespaceColumns, notePartialList } from '../registry/all-namespaces.ts';
 import { parseInteger } from '../values.ts';
 
 interface ReadFlags {
@@ -146,6 +146,7 @@ async function list(context: CliContext, prefix: string, flags: ListFlags): Prom
   const lists = await withRetryNotices(context, (client) =>
     inNamespaces(client, context, { ...options, withOnly: 'settings' }, async (namespace) => {
       const { entries, header } = await client.config.list({ ...options, namespace });
+      if (entries.length === 0) await notePartialList(client, context, 'key', options);
       return { header, rows: entries.map((entry) => ({ namespace, entry })) };
     }),
   );

@@ -96,6 +96,25 @@ export async function inNamespaces<R>(
   return [first, ...others];
 }
 
+/** Members leave out what the caller may not read, so a list of one namespace may only seem empty or complete. */
+export async function notePartialList(
+  client: RollcallClient,
+  { allNamespaces, namespace, output }: CliContext,
+  records: 'service' | 'key' | 'lock',
+  { consistency, prefix = '' }: { readonly consistency?: Consistency | undefined; readonly prefix?: string } = {},
+): Promise<void> {
+  // The check needs a leader, unlike a stale read.
+  if (allNamespaces === true || output.format === 'json' || consistency === 'stale') return;
+  try {
+    const can = { verb: 'read', [records]: `${namespace}/${prefix}*` } as const;
+    const { allowed, enforcement, identity } = await client.access.whoAmI({ can });
+    if (enforcement === 'on' && !allowed)
+      output.message(`note: this leaves out any ${records}s in namespace ${namespace} that ${identity} may not read`);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+  }
+}
+
 /** The freshness of several reads together. */
 export function pagedTogether([first, ...others]: readonly [Paged, ...Paged[]]): Paged {
   return others.reduce(

@@ -7,7 +7,7 @@ import { type Column, wideText } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { causeText } from '../output/render.ts';
 import { formatDuration, parseInteger, parseLongDuration } from '../values.ts';
-import { inNamespaces, listedNamespace, namespaceColumns } from './all-namespaces.ts';
+import { inNamespaces, listedNamespace, namespaceColumns, notePartialList } from './all-namespaces.ts';
 import { checkGivenService } from './instance-options.ts';
 import {
   endpointsText,
@@ -59,9 +59,11 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
       const sinceTimeMs = since === undefined ? 0 : clockOf(context).wallMs() - since;
       const query = { service, namespace: context.namespace, id, limit, beforeRevision: before, sinceTimeMs };
       const histories = await withRetryNotices(context, (client) =>
-        inNamespaces(client, context, { withOnly: 'settings' }, (namespace) =>
-          recentChanges(client, { ...query, namespace }),
-        ),
+        inNamespaces(client, context, { withOnly: 'settings' }, async (namespace) => {
+          const found = await recentChanges(client, { ...query, namespace });
+          if (service === undefined && found.changes.length === 0) await notePartialList(client, context, 'service');
+          return found;
+        }),
       );
       const history = mergedChanges(histories, limit);
       if (context.output.format === 'json') await printJson(context, service ?? '', history);

@@ -11,6 +11,7 @@ import {
   keyNamespaces,
   listedNamespace,
   namespaceColumns,
+  notePartialList,
   serviceNamespaces,
   tooOldFor,
 } from './all-namespaces.ts';
@@ -41,9 +42,13 @@ export function addDrainsCommand(program: Command, io: CliIo): void {
     .action(async (service: string | undefined, { stale }: { readonly stale?: true }, command: Command) => {
       const context = contextOf(command, io);
       const { output } = context;
-      const { header, drains: all } = await withRetryNotices(context, (client) =>
-        client.listDrains({ consistency: stale ? 'stale' : 'linearizable' }),
-      ).catch(tooOldFor('drains', 'upgrade it, or use `rollcall explain SERVICE`'));
+      const consistency = stale ? 'stale' : 'linearizable';
+      const { header, drains: all } = await withRetryNotices(context, async (client) => {
+        const listed = await client.listDrains({ consistency });
+        if (!listed.drains.some((each) => each.namespace === context.namespace))
+          await notePartialList(client, context, 'service', { consistency });
+        return listed;
+      }).catch(tooOldFor('drains', 'upgrade it, or use `rollcall explain SERVICE`'));
       const namespace = listedNamespace(context);
       const named = all.filter((each) => each.allServices || service === undefined || each.service === service);
       const drains = named.filter((each) => each.allServices || [everyNamespace, each.namespace].includes(namespace));

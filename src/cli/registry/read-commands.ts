@@ -4,7 +4,14 @@ import { tryProblems } from '../cluster/problem-list.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { inNamespaces, listedNamespace, namespaceCells, namespaceColumns, pagedTogether } from './all-namespaces.ts';
+import {
+  inNamespaces,
+  listedNamespace,
+  namespaceCells,
+  namespaceColumns,
+  notePartialList,
+  pagedTogether,
+} from './all-namespaces.ts';
 import type { FilterFlags } from './filter-options.ts';
 import { filterOf, withFilterOptions } from './filter-options.ts';
 import type { Output } from '../output/output.ts';
@@ -70,6 +77,7 @@ export function addServicesCommand(program: Command, io: CliIo): void {
         );
         const listed = { ...pagedTogether(lists), services: lists.flatMap(({ services }) => services) };
         await showServices(context, prefix, listed, await tryProblems(client, context.timeoutMs));
+        if (listed.services.length === 0) await notePartialList(client, context, 'service', options);
       });
     });
 }

@@ -8,7 +8,7 @@ import { contextOf, withRetryNotices, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { LockRunner } from './lock-runner.ts';
 import { ownerText } from './lock-text.ts';
-import { inNamespaces, listedNamespace, namespaceCells } from '../registry/all-namespaces.ts';
+import { inNamespaces, listedNamespace, namespaceCells, notePartialList } from '../registry/all-namespaces.ts';
 import { listWords } from '../habits/spellings.ts';
 import { type ConsistencyFlags, readOptions, withReadOptions } from '../registry/read-commands.ts';
 import { checkTtl, durationOption } from '../values.ts';
@@ -103,6 +103,7 @@ async function listLocks(context: CliContext, prefix: string, flags: Consistency
   const lists = await withRetryNotices(context, (client) =>
     inNamespaces(client, context, { ...options, withOnly: 'locks' }, async (namespace) => {
       const { header, locks } = await client.listLocks({ ...options, namespace });
+      if (locks.length === 0) await notePartialList(client, context, 'lock', options);
       return { header, locks: locks.map((lock) => ({ ...(allNamespaces && { namespace }), ...lock })) };
     }),
   );

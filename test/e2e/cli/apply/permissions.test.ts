@@ -5,7 +5,7 @@ import { appliedLimits } from '../../../../src/domain/applied.ts';
 import { ApplyMember } from './apply-member.ts';
 
 const member = new ApplyMember();
-const as = { shop: '', bank: '', reader: '', ops: '' };
+const as = { shop: '', bank: '', reader: '', ops: '', own: '' };
 const team = (name: string): string =>
   `- { name: ${name}, allow: ["read,register,operate=${name}/*", "read,configure=key:${name}/*"], for: [token:${name}] }`;
 const objects = (namespace: string, value = '1'): string => `namespace: ${namespace}
@@ -14,9 +14,12 @@ policies: [{ service: db, warmUp: 1m }]
 settings: { a: ${value} }`;
 
 beforeAll(async () => {
-  for (const name of ['shop', 'bank', 'reader', 'ops'] as const) as[name] = await member.token(name);
+  for (const name of ['shop', 'bank', 'reader', 'ops', 'own'] as const) as[name] = await member.token(name);
   const reader = '- { name: reader, allow: [read=*, read=key:*], for: [token:reader] }';
   await member.must('apply -f -', `enforcement: on\nroles:\n${team('shop')}\n${team('bank')}\n${reader}`);
+  await member.must(
+    'role set only-own --allow read=own/* --allow read=key:own/* --allow read=lock:own/* --for token:own',
+  );
 });
 
 it("needs only a team's namespace, and only `read` for a difference", async () => {
@@ -146,3 +149,12 @@ it('does not lock out its caller, but lets it move to another role', async () =>
   await member.must(`apply -f - ${flags}`, `${role('ops', 'token:other')}\n---\n${role('z', 'token:ops')}`);
   expect((await member.must(`apply -f - ${flags}`, role('y', 'token:ops'))).stderr).toContain('2 removed');
 });
+
+it.each(['services', 'history', 'drains', 'config list', 'config export', 'locks', 'dump'])(
+  '%s says if the caller may not read all of a namespace',
+  async (command) => {
+    const notesIn = async (namespace: string) => (await member.must(`${command} -n ${namespace} ${as.own}`)).stderr;
+    expect(await notesIn('bank')).toContain('may not read');
+    expect(await notesIn('own')).not.toContain('may not read');
+  },
+);
