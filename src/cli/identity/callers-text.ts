@@ -1,4 +1,5 @@
 import { formatAge } from '../../base/text/duration.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { CallersRead } from '../../client/admin/identity-orders.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
@@ -47,7 +48,7 @@ export async function showCallers(context: CliContext, name: NamedService, read:
   ];
   await output.lines([
     `${name.service}: ${rule.mode}, as ${rule.identity}`,
-    `set ${changedByText(record, nowMs)}`,
+    printable(`set ${changedByText(record, nowMs)}`),
     ...(rows.length > 0 ? [''] : []),
   ]);
   if (rows.length > 0) await output.table(['CALLER', 'PROOF', 'LISTED', 'LAST SEEN'], rows);
@@ -106,7 +107,6 @@ export async function showProposal(
     throw new CliError(exitCodes.conflict, `no caller with an identity has called ${name.service} yet`, hint);
   }
   const words = [
-    'rollcall',
     'callers',
     name.service,
     '--mode',
@@ -114,9 +114,10 @@ export async function showProposal(
     '--allow',
     proposed.map((id) => nameOf(id, rule, name)).join(','),
   ];
-  await output.lines([
-    [...words, ...(context.namespaceGiven ? ['--namespace', name.namespace] : [])].map(quoteIfNeeded).join(' '),
-  ]);
+  if (context.namespaceGiven) words.push('--namespace', name.namespace);
+  // Without --context, the command would enforce the rule in another cluster.
+  const program = context.io.programName.replace(/ --namespace .*/s, '');
+  await output.lines([`${program} ${words.map(quoteIfNeeded).join(' ')}`]);
 }
 
 async function namedAddresses(

@@ -2,7 +2,7 @@
 import { Resolver } from 'node:dns/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { devDocument, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { cli } from '../../kit/support/cli/run-cli.ts';
 
 let dev: Awaited<ReturnType<typeof startDev>>;
@@ -60,5 +60,24 @@ it('map has a row for each version', async () => {
       expect(stdout.match(/(?<=^shop +)\S+/gm)?.sort()).toEqual(['pay', 'pay@v1', 'pay@v2', 'pay@v3']);
     },
     { timeout: 50_000, interval: 500 },
+  );
+});
+
+it('callers prints a reason as text, and proposes a command for the same context', async () => {
+  const scratch = new Scratch();
+  vi.stubEnv('XDG_CONFIG_HOME', scratch.path);
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    scratch.remove();
+  });
+  const directory = ['--directory', scratch.file('cluster')];
+  await cli('init', '--members', 'a=127.0.0.1', ...directory);
+  const issuers = await cli('certs', 'issuers', '-o', 'json', ...directory);
+  await run('roots', 'add', (JSON.parse(issuers.stdout) as { roots: [{ file: string }] }).roots[0].file);
+  await run('callers', 'db', '-n', 'bank', '--mode', 'open', '--allow', 'web', '--reason', 'a\u001b[2J\nb');
+  expect.soft((await run('callers', 'db', '-n', 'bank')).stdout).toContain('ago: a\ufffd[2J\ufffdb\n');
+  await run('login', 'prod', '--no-token');
+  expect((await cli('callers', 'db', '-n', 'bank', '--propose', '--context', 'prod')).stdout).toBe(
+    'rollcall --context prod callers db --mode enforce --allow web --namespace bank\n',
   );
 });
