@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { printableLine } from '../config/config-text.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
@@ -26,7 +27,8 @@ export function addDumpCommand(program: Command, io: CliIo): void {
       const dump = await withRetryNotices(context, (client) => readDump(client, only, reveal === true));
       if (output.format === 'json')
         return output.json('rollcall.dump.v1', { documents: dumpDocuments(dump), notes: dump.notes });
-      await output.data(dumpYaml(dump));
+      const text = dumpYaml(dump);
+      await output.data(output.isTerminal ? text.split('\n').map(printableLine).join('\n') : text);
       for (const note of dump.notes) output.message(`note: ${note}`);
       if (dump.parts.length === 0) output.message(`note: ${only ?? 'the cluster'} has nothing for a file`);
     });

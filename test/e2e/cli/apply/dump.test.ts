@@ -1,6 +1,8 @@
 // The state of one cluster, applied to an empty one.
 import { beforeAll, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { runCli } from '../../../../src/cli/program.ts';
+import { Captured, testIo } from '../../../kit/support/cli/run-cli.ts';
 import { ApplyMember } from './apply-member.ts';
 
 const [origin, empty] = [new ApplyMember(), new ApplyMember()];
@@ -107,4 +109,11 @@ it('leaves out secrets and the instances of others, and says so', async () => {
 
 it('is suggested by `export`', async () => {
   expect(await origin.run('export')).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('`rollcall dump`') });
+});
+
+it('writes no control character to a terminal', async () => {
+  await origin.client.config.put('a', 'b\u009b2J\u202e', { namespace: 'terminal' });
+  const stdout = Object.assign(new Captured(), { isTTY: true });
+  await runCli(['dump', '-n', 'terminal', '--server', origin.address], testIo({ stdout }));
+  expect(stdout.text).toContain('b\ufffd2J\ufffd');
 });
