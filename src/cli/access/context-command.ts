@@ -56,10 +56,12 @@ export function addContextCommand(program: Command, io: CliIo): void {
     .argument('<context>', 'its name')
     .action((name: string, _flags: object, command: Command) => {
       const { servers, namespace = 'default' } = existingLogin(environment, chosenName(command, name) ?? name);
-      const output = outputOf(command, io);
+      const given = givenNamespace(command);
+      // This may reject the options, so it precedes the switch.
+      if (given !== undefined) changeNamespace(command, io, name);
       setCurrentContext(environment, name);
-      if (isOnCommandLine(command, 'namespace')) changeNamespace(command, io, name);
-      else output.message(`the current context is ${name}: ${servers.join(',')}, namespace ${namespace}`);
+      const place = `${servers.join(',')}, namespace ${given ?? namespace}`;
+      outputOf(command, io).message(`the current context is ${name}: ${place}`);
       noteOverride(command, io);
     });
   add('current', 'print the name of the context in use', 'Prints the name of the context that commands use.').action(

@@ -67,6 +67,11 @@ describe('a command', () => {
     expect([await namespaceOf(), await reached()]).toEqual(['pay', 'prod p2']);
   });
 
+  it('stays in its context after a rejected switch', async () => {
+    expect((await cli('context', 'use', 'test', '--namespace', 'No Name')).exitCode).toBe(2);
+    expect(await reached()).toBe('prod p');
+  });
+
   it('sends no stored token to other addresses', async () => {
     expect(await reached('--server', test.address)).toBe('test none');
     expect(await reached('--server', test.address, '--context', 'prod')).toBe('');
