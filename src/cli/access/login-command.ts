@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Login } from '../../client/admin/credential-orders.ts';
@@ -186,9 +185,9 @@ async function givenToken(
     if (isOptional && io.prompt !== undefined) output.message('Press Enter to use the certificate alone.');
     token = (io.prompt === undefined ? await tokenOnInput(io, output) : await io.prompt('Token: ')).trim();
     if (token === '' && isOptional) return undefined;
-    if (token === '' && formerTokenFile !== undefined) token = (await readFile(formerTokenFile, 'utf8')).trim();
+    if (token === '' && formerTokenFile !== undefined) token = await tokenIn(formerTokenFile, io);
   } else {
-    token = (await readFile(resolve(io.workingDirectory, tokenFile), 'utf8')).trim();
+    token = await tokenIn(tokenFile, io);
   }
   if (/^[!-~]+$/.test(token)) return token;
   const hint = 'type or paste the token alone, or give a file: `rollcall login < FILE`';
@@ -197,11 +196,19 @@ async function givenToken(
   throw new CliError(exitCodes.usage, 'no token was given', `${hint}; ${others}`);
 }
 
+async function tokenIn(file: string, io: CliIo): Promise<string> {
+  const tooLarge = (): CliError =>
+    new CliError(exitCodes.usage, 'the input is too long for a token', 'give the token alone');
+  return Buffer.from(await bytesOf(file, io, tokenBytesMax, tooLarge))
+    .toString('utf8')
+    .trim();
+}
+
 async function tokenOnInput(io: CliIo, output: Output): Promise<string> {
   // A job may have a standard input that nobody closes.
   const waiting = setTimeout(() => output.message('waiting for a token on standard input; see --no-token'), silentMs);
   try {
-    return Buffer.from(await bytesOf('-', io, tokenBytesMax)).toString('utf8');
+    return await tokenIn('-', io);
   } finally {
     clearTimeout(waiting);
   }

@@ -148,6 +148,11 @@ describe('login', () => {
   });
 });
 
+it('login names a token file that it cannot read', async () => {
+  const { exitCode, stderr } = await cli('login', 'prod', '--token-file', scratch.file('missing'));
+  expect([exitCode, stderr]).toEqual([2, expect.stringContaining('missing does not exist')]);
+});
+
 describe('logout', () => {
   it('of the current context does not switch to another cluster', async () => {
     await cliWith('d', 'login', '--server', test.address);
