@@ -80,7 +80,8 @@ const rows = [
   { name: 'role', group: 'Members', bundle: 'main' },
   { name: 'token', group: 'Members', bundle: 'main' },
   { name: 'whoami', group: 'Members', bundle: 'main' },
-  { name: 'login', group: 'Members', bundle: 'main', siblings: ['logout'] },
+  // It may start the user's browser.
+  { name: 'login', group: 'Members', bundle: 'main', siblings: ['logout'], isLasting: always },
   { name: 'context', group: 'Members', bundle: 'main' },
   {
     name: 'completion',

@@ -42,6 +42,7 @@ it.each([
   'register web --keep-alive',
   'config watch a',
   'config edit a',
+  'login',
 ])('rollcall %s is not short-lived', (line) => {
   expect(isShortLived(line.split(' '))).toBe(false);
 });
