@@ -126,7 +126,7 @@ async function change(
   const present = isKept ? (await client.getRollout(service, { namespace })).policy : undefined;
   const shares = present?.route?.shares ?? request.shares;
   const guard = guarded === undefined ? undefined : { version: guardedVersion(shares, guarded), reporters };
-  const route = shares.length === 0 ? null : { shares, reviewAfterMs: review };
+  const route = shares.length === 0 ? null : { shares, reviewAfterMs: review ?? present?.route?.reviewAfterMs };
   const set = await client.setPolicy(service, { namespace, route, guard, ifRevision: present?.revision, reason });
   await showPolicySet(context, routes, { service, what: printable(shareWords({ shares }).join(' ')) }, set);
   if (set.endedGuard !== undefined && output.format !== 'json')

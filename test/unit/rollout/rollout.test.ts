@@ -208,6 +208,13 @@ describe('a guard', () => {
     expect(await shop.route()).toBe('v2=0 v1=60 v0=0');
   });
 
+  it('that is added to a route keeps its review time', async () => {
+    const shop = await usual();
+    for (const line of ['v2=10 --review 30d', '--guard']) await shop.run(`route web ${line}`);
+    const { policy } = await shop.client.getRollout('web');
+    expect(policy).toMatchObject({ guard: { version: 'v2' }, route: { reviewAfterMs: 30 * 86_400_000 } });
+  });
+
   it('keeps its reporters, and rolls back to the present route if the former one would serve nobody', async () => {
     const shop = await Shop.start('v1', 'v2');
     for (const line of ['v1=0 v2=100', 'v1=95 v2=5 --guard v2 --reporter token:shop', 'v1=90 v2=10 --guard v2'])
