@@ -2,11 +2,11 @@ import type { Command } from 'commander';
 import { formatAge } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { counted } from '../../base/text/quantities.ts';
-import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Problem, ProblemsListed } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
-import { CliError, exitCodes } from '../exit-codes.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { tooOldFor } from '../registry/all-namespaces.ts';
 import { checkGivenService } from '../registry/instance-options.ts';
 import { unknownService } from '../registry/read-commands.ts';
 import { onceComputed, openProblems, seenFrom } from './problem-list.ts';
@@ -50,16 +50,9 @@ export function addProblemsCommand(program: Command, io: CliIo, done: (exitCode:
 
 async function read(client: RollcallClient, context: CliContext, service: string | undefined): Promise<ProblemsListed> {
   const { namespace } = context;
-  const listed = await onceComputed(() => client.problems({ namespace, service })).catch((error: unknown) => {
-    if (!(error instanceof ClientError && error.code === 'UNIMPLEMENTED')) throw error;
-    const { code, reason } = error;
-    throw new CliError(
-      exitCodes.other,
-      'this member is too old to list problems',
-      'upgrade it, or use `rollcall status`',
-      { code, reason },
-    );
-  });
+  const listed = await onceComputed(() => client.problems({ namespace, service })).catch(
+    tooOldFor('problems', 'upgrade it, or use `rollcall status`'),
+  );
   if (service === undefined || listed.problems.length + listed.gaps.length > 0) return listed;
   // A misspelt name must not look healthy.
   const { services } = await client.listServices({ namespace, prefix: service, consistency: 'stale' });

@@ -79,21 +79,21 @@ async function recover(
   if (made !== undefined) await showRestored(context, made, config);
 }
 
-const otherDirection = 'recover another member, or restore a backup: `rollcall snapshot restore --help`';
+const alternativeHint = 'recover another member, or restore a backup: `rollcall snapshot restore --help`';
 
 async function checkUsable(
   { dataDirectory, memberId }: MemberConfig,
   storage: StoppedMember['storage'],
 ): Promise<void> {
   if (storage.identity.current?.phase !== 'formed') {
-    throw new CliError(exitCodes.conflict, `${dataDirectory} contains no member data`, otherDirection);
+    throw new CliError(exitCodes.conflict, `${dataDirectory} contains no member data`, alternativeHint);
   }
   const fenced = await storage.fence.read();
   if (fenced === undefined) return;
   throw new CliError(
     exitCodes.conflict,
     `the state of ${memberId} differs from that of the majority: ${fenced}`,
-    otherDirection,
+    alternativeHint,
   );
 }
 

@@ -83,7 +83,7 @@ class Replacement {
     for (;;) {
       try {
         const membership = await unlessAborted(signal, () => this.#client.cluster.replaceMember(this.#wanted));
-        if (membership === undefined) throw this.#interruptedAtPrompt();
+        if (membership === undefined) throw this.#interruptedInFlight();
         return membership;
       } catch (error) {
         if (!isLagging(error)) throw operationErrorOf(error);
@@ -120,7 +120,7 @@ class Replacement {
     return new CliError(exitCodes.timeout, message, hint, { reason: 'TIMEOUT' });
   }
 
-  #interruptedAtPrompt(): CliError {
+  #interruptedInFlight(): CliError {
     const { memberId, byMemberId } = this.#wanted;
     const message = `interrupted before the answer: ${byMemberId} may have taken the place of ${memberId}`;
     const facts = { reason: 'CANCELLED', code: 'CANCELLED', mayHaveApplied: true } as const;

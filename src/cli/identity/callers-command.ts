@@ -77,7 +77,7 @@ export function addCallersCommand(program: Command, io: CliIo): void {
         else if (propose) await showProposal(client, context, name, read);
         else await showCallers(context, name, read);
         if (!isChange || read.behind === 0) return;
-        const message = `the rule is set, but ${counted(read.behind, 'program')} of ${service} has not confirmed it`;
+        const message = `the rule is set, but ${counted(read.behind, 'program')} of ${service} did not confirm it`;
         throw new CliError(exitCodes.timeout, message, 'see `rollcall problems`; repeat the command to wait again', {
           reason: 'NOT_ACKNOWLEDGED',
         });

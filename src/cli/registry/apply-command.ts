@@ -230,14 +230,14 @@ function outcomesOf(batch: readonly Declared[], { header, results }: BatchRegist
 
 /** Translates the batch index in a server error into a file position. */
 function rejectedBy(error: ClientError, batch: readonly Declared[]): CliError {
-  const outcomes = cliErrorOf(error);
+  const failure = cliErrorOf(error);
   const [whole = '', index = '', field = ''] = /^items\[(\d+)\](?:\.instance)?\.?(.*)$/.exec(error.field ?? '') ?? [];
   const declared = batch[Number(index)];
-  if (whole === '' || declared === undefined) return outcomes;
+  if (whole === '' || declared === undefined) return failure;
   const { file, line: at, path } = declared;
   const place = [path, field].filter((part) => part !== '').join('.');
-  const text = outcomes.message.replace(whole, '').replace(/^: /, '');
-  const { hint, reason, code, mayHaveApplied } = outcomes;
+  const text = failure.message.replace(whole, '').replace(/^: /, '');
+  const { hint, reason, code, mayHaveApplied } = failure;
   const message = `${file}:${at}: ${place === '' ? '' : `${place}: `}${text}`;
-  return new CliError(outcomes.exitCode, message, hint, { reason, code, mayHaveApplied, field: place });
+  return new CliError(failure.exitCode, message, hint, { reason, code, mayHaveApplied, field: place });
 }

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parse, parseDocument } from 'yaml';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
+import { isGroup } from '../config/key-parts.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { listenHostOf, type PlannedMember } from './member-template.ts';
 
@@ -144,8 +145,4 @@ function textsIn(list: unknown, fields: readonly string[]): string[] {
   return items
     .filter(isGroup)
     .flatMap((item) => fields.map((name) => item[name]).filter((text) => typeof text === 'string'));
-}
-
-function isGroup(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
