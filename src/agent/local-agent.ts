@@ -32,7 +32,8 @@ export interface LocalAgentOptions extends Pick<NodeSyncOptions, 'save' | 'saved
   readonly preferredMembers?: readonly URL[];
   readonly transport: Transport;
   readonly config: NodeConfig;
-  readonly readConfig: () => Promise<NodeConfig>;
+  /** `onAccepted` runs only if the node accepts the definitions. */
+  readonly readConfig: () => Promise<NodeConfig & { readonly onAccepted?: () => void }>;
   /** Called when `consul leave` has removed the node. */
   readonly onLeft: () => void;
 }
@@ -94,6 +95,7 @@ export class LocalAgent {
       await node.change(() => {
         node.state.setFiles(config);
         this.#config = config;
+        config.onAccepted?.();
       });
       await node.sync();
       if (node.rejections.length > 0) throw new ServerError(`The files are loaded, but: ${node.rejections.join('\n')}`);

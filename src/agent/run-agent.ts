@@ -104,8 +104,10 @@ async function createAgent(
     readConfig: async () => {
       const changed = await readSettings(flags, log, tokens);
       if (!isDeepStrictEqual(changed.startup, config.startup)) log.warn('a new name, address or port needs a restart');
-      ({ credentials, importedTokens: tokens } = changed);
-      return changed;
+      const onAccepted = (): void => {
+        ({ credentials, importedTokens: tokens } = changed);
+      };
+      return { onAccepted, ...changed };
     },
   });
   return { agent, startup };

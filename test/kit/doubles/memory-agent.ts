@@ -24,6 +24,8 @@ export class MemoryAgent {
   /** Set it before the start, to be another agent than the one at this address. */
   key: string;
   saved: SavedState | undefined;
+  /** Each would switch a real agent's credentials. */
+  acceptedReloads = 0;
   readonly #cluster: ConsulCluster;
   readonly #name: string;
   readonly #address: string;
@@ -48,7 +50,7 @@ export class MemoryAgent {
       members: this.#cluster.members.map(({ id }) => new URL(`http://${id}`)),
       transport: { send: ({ host }, attempt) => this.#deliver(host, attempt), close: () => undefined },
       config: read(),
-      readConfig: async () => read(),
+      readConfig: async () => ({ onAccepted: () => void this.acceptedReloads++, ...read() }),
       saved: structuredClone(this.saved),
       save: async (state) => {
         if (this.isDiskFull) throw new Error('ENOSPC');

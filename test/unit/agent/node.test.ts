@@ -180,6 +180,9 @@ it('reloads its files, keeps statuses and requested registrations, and survives 
   await one.put('agent/reload');
   one.file = { service: { port: 82 } };
   await expect(one.put('agent/reload')).rejects.toThrow('a.json: service "": Missing service name');
+  one.file = { services: Array.from({ length: 1_000 }, (_, i) => ({ name: `s${i}` })) };
+  await expect(one.put('agent/reload')).rejects.toThrow('1000');
+  expect(one.acceptedReloads).toBe(2);
   expect([await health(), await health('db'), await health('api')]).toEqual([
     ['one:81 passing'],
     [],
