@@ -11,11 +11,23 @@ import java.util.concurrent.ConcurrentHashMap;
  * the loop changes them. The returned answers have the held rule, so the cache gets it too.
  */
 final class HeldRules {
-  private final Map<CallReporter.Service, CallerRule> rules = new ConcurrentHashMap<>();
+  /** The revision is the highest known one of the rule's cluster, or 0. */
+  private record Held(CallerRule rule, long revision) {
+    boolean isOf(String cluster) {
+      return cluster.equals(rule.getClusterId());
+    }
+
+    boolean isAsStrongAs(FollowResponse answer) {
+      return modeOf(rule).compareTo(modeOf(ruleOf(answer))) >= 0;
+    }
+  }
+
+  private final Map<CallReporter.Service, Held> rules = new ConcurrentHashMap<>();
 
   /** Returns null if there is none. Any thread may call it. */
   CallerRule of(CallReporter.Service service) {
-    return rules.get(service);
+    Held held = rules.get(service);
+    return held == null ? null : held.rule;
   }
 
   /** No rule counts as open, and a mode of a later version as the strongest. */
@@ -31,35 +43,54 @@ final class HeldRules {
     return answer.hasRule() ? answer.getRule() : null;
   }
 
-  /** A restore or a loss of data changes the cluster's id, and must not weaken a rule. */
+  /** Neither a member that is behind nor a cluster with a new id may weaken a rule. */
   FollowResponse answered(CallReporter.Service service, FollowResponse answer) {
-    CallerRule held = rules.get(service);
+    Held held = rules.get(service);
     String cluster = answer.getHeader().getClusterId();
     if (held != null
-        && !cluster.equals(held.getClusterId())
-        && !cluster.equals(answer.getRule().getClusterId())) {
-      return hold(service, answer, true);
+        && (held.isOf(cluster)
+            ? answer.getHeader().getRevision() < held.revision && held.isAsStrongAs(answer)
+            : !cluster.equals(answer.getRule().getClusterId()))) {
+      return hold(service, answer, held.rule);
     }
     // From now on it follows this cluster, which may soon get a stronger rule back from a relay.
-    var taken = answer.toBuilder();
-    if (answer.hasRule()) {
-      taken.getRuleBuilder().setClusterId(cluster);
-    }
-    return hold(service, taken.build(), false);
+    return hold(
+        service,
+        answer,
+        answer.hasRule() ? answer.getRule().toBuilder().setClusterId(cluster).build() : null);
   }
 
   /** An answer from the cache may be older than the held rule. */
   FollowResponse recalled(CallReporter.Service service, FollowResponse answer) {
-    CallerRule held = rules.get(service);
+    Held held = rules.get(service);
     return hold(
-        service, answer, held != null && modeOf(held).compareTo(modeOf(ruleOf(answer))) >= 0);
+        service, answer, held != null && held.isAsStrongAs(answer) ? held.rule : ruleOf(answer));
   }
 
-  private FollowResponse hold(CallReporter.Service service, FollowResponse answer, boolean keep) {
-    if (keep) {
-      return answer.toBuilder().setRule(rules.get(service)).build();
+  /** The file has the revision of the held rule, since the next start may find a member behind. */
+  FollowResponse forCache(CallReporter.Service service, FollowResponse answer) {
+    Held held = rules.get(service);
+    if (held == null || !held.isOf(answer.getHeader().getClusterId())) {
+      return answer;
     }
-    rules.compute(service, (key, former) -> ruleOf(answer));
-    return answer;
+    return answer.toBuilder()
+        .setHeader(answer.getHeader().toBuilder().setRevision(held.revision))
+        .build();
+  }
+
+  /** A null rule drops the held one. */
+  private FollowResponse hold(
+      CallReporter.Service service, FollowResponse answer, CallerRule rule) {
+    if (rule == null) {
+      rules.remove(service);
+      return answer;
+    }
+    Held former = rules.get(service);
+    String cluster = rule.getClusterId();
+    long known = former != null && former.isOf(cluster) ? former.revision : 0;
+    var header = answer.getHeader();
+    long received = cluster.equals(header.getClusterId()) ? header.getRevision() : 0;
+    rules.put(service, new Held(rule, Math.max(known, received)));
+    return answer.toBuilder().setRule(rule).build();
   }
 }

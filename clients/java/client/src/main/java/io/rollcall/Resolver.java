@@ -207,7 +207,7 @@ final class Resolver {
     // Otherwise the file keeps the former cluster's answer, which knows more.
     if (kept.isEmpty() || !Objects.equals(former, rule)) {
       boolean isEmpty = next.getTargetsCount() == 0 && rule == null;
-      context.cache().write(request, isEmpty ? null : answer);
+      context.cache().write(request, isEmpty ? null : context.rules().forCache(service, answer));
       if (isEmpty) {
         context.cache().write(plainRequest(), null);
       }

@@ -26,7 +26,7 @@ abstract class IdentityFixture extends ClientFixture {
   String cluster = "a";
   final Map<String, Long> follows = new HashMap<>();
   ScriptedCall<FollowRequest, FollowResponse> stream;
-  private long revision;
+  long revision;
 
   @BeforeEach
   void createFiles() throws IOException {

@@ -230,6 +230,54 @@ class IdentityTest extends IdentityFixture {
     assertReason("NO_IDENTITY", () -> result(pick));
   }
 
+  @Test
+  void keepsTheRuleForANewQueryWhileTheMemberIsBehind() {
+    revision = 100;
+    client.pickAsync(WEB);
+    answer("web", ENFORCE, target(1));
+    forget("web");
+    revision = 50;
+    var blue = WEB.tags("blue");
+    client.pickAsync(blue);
+    for (var mode : new CallerMode[] {null, OPEN}) {
+      answer("web", mode, target(1));
+      assertTrue(client.pick(blue).tls().isPresent());
+      assertTrue(client.heldTls(WEB).isPresent());
+    }
+    revision = 101;
+    answer("web", null, target(1));
+    assertTrue(client.pick(blue).tls().isEmpty());
+  }
+
+  @Test
+  void takesAStrongerRuleOfAClusterThatHasLostRevisions() {
+    revision = 100;
+    client.pickAsync(WEB);
+    answer("web", OPEN, target(1));
+    forget("web");
+    revision = 50;
+    client.pickAsync(WEB.tags("blue"));
+    answer("web", ENFORCE, target(1));
+    assertTrue(client.pick(WEB.tags("blue")).tls().isPresent());
+  }
+
+  @Test
+  void keepsTheCacheFileWhileTheMemberIsBehind() {
+    restart(builder.cacheDirectory(directory.resolve("cache")));
+    revision = 100;
+    client.pickAsync(WEB);
+    answer("web", ENFORCE, target(1));
+    for (long behind : List.of(50, 60)) {
+      restart(builder);
+      stream = null;
+      follows.clear();
+      revision = behind;
+      client.pickAsync(WEB);
+      answer("web", null, target(2));
+      assertTrue(client.pick(WEB).tls().isPresent());
+    }
+  }
+
   @ParameterizedTest
   @CsvSource({
     "IDENTITY,a,identityRoots",
