@@ -19,7 +19,6 @@ import (
 
 	"rollcall.example/rollcall/internal/cache"
 	"rollcall.example/rollcall/internal/identity"
-	"rollcall.example/rollcall/internal/pb"
 )
 
 // maxStreams leaves room for renewals and reports among the 128 streams that a member accepts on a connection.
@@ -59,7 +58,7 @@ func New(config Config) (*Client, error) {
 		config:  config,
 		log:     config.Logger.With("component", "rollcall"),
 		members: members,
-		rules:   heldRules{all: map[serviceName]*pb.CallerRule{}},
+		rules:   heldRules{all: map[serviceName]heldRule{}},
 		http:    newBaseTransport(),
 		streams: make(chan struct{}, maxStreams),
 	}

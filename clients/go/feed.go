@@ -120,9 +120,10 @@ func (f *feed) deliver(answer *pb.FollowResponse, stale bool) bool {
 		f.client.rules.recalled(f.query, cached)
 	}
 	former := f.answer.GetRule()
-	answer.Rule = f.client.rules.answered(f.query, answer)
+	rule, isBehind := f.client.rules.answered(f.query, answer)
+	answer.Rule = rule
 	// Until a new cluster knows the kept targets, the former file is the better one, if it has the same rule.
-	if keeping := f.use(answer); !keeping || !proto.Equal(former, answer.Rule) {
+	if keeping := f.use(answer); !isBehind && (!keeping || !proto.Equal(former, rule)) {
 		f.client.cache.Store(f.cacheKey(), answer)
 	}
 	return true

@@ -86,25 +86,34 @@ func (c *Client) MutualTLS(ctx context.Context, service string, options ...Query
 // heldRules has the rules for callers by service, so that a further query starts with the service's rule.
 type heldRules struct {
 	mu  sync.Mutex
-	all map[serviceName]*pb.CallerRule
+	all map[serviceName]heldRule
 }
 
 type serviceName struct{ namespace, name string }
 
-// answered returns the rule that holds after an answer. A restore or a loss of data changes the cluster's id, and
-// must not weaken it.
-func (h *heldRules) answered(query routing.Query, answer *pb.FollowResponse) *pb.CallerRule {
+type heldRule struct {
+	rule   *pb.CallerRule
+	header *pb.ResponseHeader // Of the last response after which it was held.
+}
+
+// answered returns the rule that holds after an answer, and whether the answer is older than that rule. Neither a
+// lagging member nor a restore or a loss of data, which change the cluster's id, may weaken it.
+func (h *heldRules) answered(query routing.Query, answer *pb.FollowResponse) (rule *pb.CallerRule, isBehind bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key, cluster := serviceName{query.Namespace, query.Service}, answer.GetHeader().GetClusterId()
-	if held := h.all[key]; held != nil && held.ClusterId != cluster && answer.Rule.GetClusterId() != cluster {
-		return held
+	held := h.all[key]
+	if isOlder(answer.Header, held.header) {
+		return held.rule, true
+	}
+	if held.rule != nil && held.rule.ClusterId != cluster && answer.Rule.GetClusterId() != cluster {
+		return h.hold(key, held.rule, answer.Header), false
 	}
 	// From now on it follows this cluster, which may soon get a stronger rule back from a relay.
 	if answer.Rule != nil {
 		answer.Rule.ClusterId = cluster
 	}
-	return h.hold(key, answer.Rule)
+	return h.hold(key, answer.Rule, answer.Header), false
 }
 
 // recalled returns the rule that holds with an answer from the cache, which may be older than the held rule.
@@ -112,17 +121,17 @@ func (h *heldRules) recalled(query routing.Query, cached *pb.FollowResponse) *pb
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key := serviceName{query.Namespace, query.Service}
-	if held := h.all[key]; held != nil && strength(held) >= strength(cached.Rule) {
+	if held := h.all[key].rule; held != nil && strength(held) >= strength(cached.Rule) {
 		return held
 	}
-	return h.hold(key, cached.Rule)
+	return h.hold(key, cached.Rule, cached.Header)
 }
 
-func (h *heldRules) hold(key serviceName, rule *pb.CallerRule) *pb.CallerRule {
+func (h *heldRules) hold(key serviceName, rule *pb.CallerRule, header *pb.ResponseHeader) *pb.CallerRule {
 	if rule == nil {
 		delete(h.all, key)
 	} else {
-		h.all[key] = rule
+		h.all[key] = heldRule{rule, header}
 	}
 	return rule
 }

@@ -327,3 +327,36 @@ func TestMutualTLSAcceptsOnlyTheService(t *testing.T) {
 		}
 	})
 }
+
+func TestLaggingMemberKeepsTheRule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config, network, _ := identified(t)
+		start := func(answer *pb.FollowResponse) (*rollcall.Client, *membertest.Call) {
+			client := newCaller(t, config)
+			go client.MutualTLS(t.Context(), "web")
+			follow := network.Accept(pb.MethodFollow)
+			follow.Send(answer)
+			expectMutualTLS(t, client)
+			return client, follow
+		}
+		latest := enforced("a", "web")
+		latest.Header.Revision = 100
+		client, _ := start(latest)
+		client.Close()
+		client, _ = start(membertest.Answer("a", 50, "web"))
+		client.Close()
+		client, follow := start(membertest.Answer("a", 60, "web"))
+
+		go client.MutualTLS(t.Context(), "web", rollcall.WithTag("blue"))
+		synctest.Wait()
+		further := membertest.Answer("a", 70, "web")
+		further.FollowId = 2
+		follow.Send(further)
+		expectMutualTLS(t, client, rollcall.WithTag("blue"))
+
+		follow.Send(membertest.Answer("a", 101, "web"))
+		if settings, err := client.MutualTLS(t.Context(), "web"); settings != nil || err != nil {
+			t.Fatalf("the removed rule still holds; error: %v", err)
+		}
+	})
+}
