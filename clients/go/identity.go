@@ -63,16 +63,13 @@ func (c *Client) followIdentity() error {
 
 // MutualTLS returns the settings for a connection to an instance from [Client.Pick], or nil if the service expects no
 // mutual TLS. They accept only that service's identity. Do not modify them, and reuse a connection only while they
-// are the same pointer.
+// are the same pointer. It fails while the service's rule is unknown.
 func (c *Client) MutualTLS(ctx context.Context, service string, options ...QueryOption) (*tls.Config, error) {
 	query, err := queryFor(service, options)
 	if err != nil {
 		return nil, err
 	}
-	f, err := c.follower.feed(query)
-	if err == nil {
-		err = f.wait(ctx)
-	}
+	f, err := c.answeredFeed(ctx, query)
 	if err != nil {
 		return nil, err
 	}

@@ -64,6 +64,11 @@ func (c *Client) listFeed(ctx context.Context, service string, options []QueryOp
 		return nil, err
 	}
 	query.WithMetadata = true
+	return c.answeredFeed(ctx, query)
+}
+
+// answeredFeed fails unless the feed has an answer, which may have no targets.
+func (c *Client) answeredFeed(ctx context.Context, query routing.Query) (*feed, error) {
 	f, err := c.follower.feed(query)
 	if err == nil {
 		err = f.wait(ctx)

@@ -360,3 +360,12 @@ func TestLaggingMemberKeepsTheRule(t *testing.T) {
 		}
 	})
 }
+
+func TestMutualTLSFailsWhileTheRuleIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config, _, _ := identified(t)
+		if _, err := newCaller(t, config).MutualTLS(t.Context(), "web"); err == nil {
+			t.Fatal("plaintext is allowed without a response")
+		}
+	})
+}
