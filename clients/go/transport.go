@@ -123,7 +123,7 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		if response.StatusCode/100 == 3 {
 			keepInService(response, s.scheme(a.target), cmp.Or(s.host, a.target.HostPort))
 			if s.mutual != nil {
-				keepSecure(response, request.URL, a.service, s.mutual.Config.ServerName, s.host)
+				keepSecure(response, request, a.service, s.mutual.Config.ServerName, s.host)
 				keepInService(response, request.URL.Scheme, request.URL.Host)
 			}
 		}

@@ -1,6 +1,7 @@
 package rollcall
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -29,23 +30,32 @@ func (t *transport) returnSecurely(response *http.Response, first *http.Request)
 		return
 	}
 	if mutual, _ := f.service.Security(); mutual != nil {
-		keepSecure(response, first.URL, f.service, mutual.Config.ServerName, t.names.Host, first.Host)
+		keepSecure(response, first, f.service, mutual.Config.ServerName, t.names.Host, first.Host)
 	}
 }
 
 // keepSecure leads a redirect to any instance or name of the service to its URL, since those would get plaintext.
-func keepSecure(response *http.Response, own *url.URL, service *routing.Service, hosts ...string) {
+func keepSecure(response *http.Response, own *http.Request, service *routing.Service, names ...string) {
 	to, err := url.Parse(response.Header.Get("Location"))
 	if err != nil || to.Host == "" {
 		return
 	}
+	names = append(names, own.URL.Host)
+	// A proxy forwards its public name, and the redirect to HTTPS is meant for its client.
+	if to.Scheme != "https" {
+		names = append(names, own.Host)
+	}
+	hosts := slices.Clone(names)
 	targets, _ := service.Targets()
 	for _, target := range targets {
 		hosts = append(hosts, target.HostPort)
+		for _, name := range names {
+			hosts = append(hosts, fmt.Sprintf("%s:%d", name, target.Endpoint.Port))
+		}
 	}
 	withoutPort := func(host string) string { return strings.TrimSuffix(strings.TrimSuffix(host, ":80"), ":443") }
 	if slices.ContainsFunc(hosts, func(host string) bool { return strings.EqualFold(withoutPort(host), withoutPort(to.Host)) }) {
-		to.Scheme, to.Host = own.Scheme, own.Host
+		to.Scheme, to.Host = own.URL.Scheme, own.URL.Host
 		response.Header.Set("Location", to.String())
 	}
 }

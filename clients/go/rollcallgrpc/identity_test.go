@@ -369,3 +369,29 @@ func TestMutualTLSFailsWhileTheRuleIsUnknown(t *testing.T) {
 		}
 	})
 }
+
+func TestRedirectToANameOfTheServiceKeepsMutualTLS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config, network, root := identified(t)
+		instance := serveCaller(t, "http", issue(t, "web", root, time.Hour))
+		caller := &http.Client{Transport: newCaller(t, config).Transport(&http.Transport{
+			DisableKeepAlives: true,
+			DialContext:       func(context.Context, string, string) (net.Conn, error) { return instance.Dial() },
+		}, rollcall.WithHostHeader("option.test"))}
+		answer := enforced("a", "instance")
+		answer.Targets[0].Endpoint.Port = 8080
+		go func() { network.Accept(pb.MethodFollow).Send(answer) }()
+		for _, to := range []string{"own.test", "own.test:8080", "option.test:8080", "web:8080", "web:80", "WEB"} {
+			request, err := http.NewRequest(http.MethodGet, "https://web/in?to="+to, nil)
+			membertest.Check(t, err)
+			request.Host = "own.test"
+			response, err := caller.Do(request)
+			membertest.Check(t, err)
+			body, _ := io.ReadAll(response.Body)
+			response.Body.Close()
+			if !strings.Contains(string(body), "spiffe://test/shop") {
+				t.Errorf("%s: got %q", to, body)
+			}
+		}
+	})
+}
