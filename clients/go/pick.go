@@ -141,7 +141,7 @@ func (c *Client) firstAttempt(ctx context.Context, query routing.Query) (attempt
 		f.service.Missed()
 		// The HTTP client never sees this call, so no other span records it.
 		if tracer := c.config.Tracer; tracer != nil {
-			_, end := tracer(ctx, query.Namespace, query.Service, Target{})
+			_, end := tracer(ctx, f.query.Namespace, query.Service, Target{})
 			end("NOT_CALLABLE")
 		}
 		return attempt{}, f.service.Problem()

@@ -32,12 +32,12 @@ func TestEachAttemptHasASpan(t *testing.T) {
 
 func TestACallWithoutAnInstanceHasASpan(t *testing.T) {
 	var ended string
-	tracer := func(ctx context.Context, _, service string, _ Target) (context.Context, func(string)) {
-		return ctx, func(errorType string) { ended += service + " " + errorType }
+	tracer := func(ctx context.Context, namespace, service string, _ Target) (context.Context, func(string)) {
+		return ctx, func(errorType string) { ended += namespace + " " + service + " " + errorType }
 	}
 	scripted(t, Config{Tracer: tracer}, func(t *testing.T, n *Network, c *Client) {
 		web := httpClient(n, c, nil, Answer("one", 1), "http https")
 		Equal(t, errorOf(web.Get("http://web/")) != nil, true)
-		Equal(t, ended, "web NOT_CALLABLE")
+		Equal(t, ended, "default web NOT_CALLABLE")
 	})
 }
