@@ -85,7 +85,8 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	for {
 		if err := t.secure(&s, a.service); err != nil {
 			a.service.Done(a.target, a.call, routing.Abandoned)
-			if request.Body != nil && (!s.repeated || hasStreamedBody(request)) {
+			// After an attempt, the base or s.finish closes it.
+			if request.Body != nil && !s.repeated {
 				request.Body.Close()
 			}
 			return nil, err
