@@ -92,9 +92,9 @@ class Relay(Backend):
 class Rules:
     """Gives all services the same ports, which calls try in order, and a rule of the same mode."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, revision: int = 0) -> None:
         self._follows: list[tuple[Call, Any]] = []
-        self._sequence = 0
+        self._sequence = revision
         self._acks: set[tuple[int, int]] = set()
         cluster.automatic["Follow"] = lambda call: threading.Thread(target=self._read, args=[call], daemon=True).start()
 

@@ -258,6 +258,17 @@ def test_a_restart_after_a_restore_keeps_the_rule(
         later.pick("web")
 
 
+def test_a_lagging_member_keeps_the_rule(cluster: Cluster, files: dict[str, Any], tmp_path: Path) -> None:
+    for revision, mode in ((100, ENFORCE), (50, None), (60, OPEN)):
+        Rules(cluster, revision).set(mode, 1)
+        with Client(cluster.addresses, timeout=TIMEOUT, cache=tmp_path / "cache", **files) as client:
+            assert client.pick("web").tls
+            assert client.pick("web", tags=[str(revision)]).tls
+    Rules(cluster, 101).set(None, 1)
+    with Client(cluster.addresses, timeout=TIMEOUT, cache=tmp_path / "cache", **files) as client:
+        assert not client.pick("web").tls
+
+
 def test_a_pick_has_a_context(start: Start, client: Client) -> None:
     address = "127.0.0.1", start("web").server_port
     web, pay = client.pick("web").tls, client.pick("pay").tls

@@ -238,10 +238,10 @@ class Follower:
         if was_stale and follow.answer is not None and is_older(answer.header, follow.answer.header):
             self._reopen(follow)
             return
-        self._rules.answered((follow.query.namespace, follow.service), answer)
+        is_current = self._rules.answered((follow.query.namespace, follow.service), answer)
         follow.update(answer)
         stream.send(wire.FollowRequest(follow_id=follow.id, ack=answer.sequence))
-        follow.error, follow.unsaved = None, True
+        follow.error, follow.unsaved = None, is_current
         follow.settled.set()
         self._retries.reset()
         self._save(follow)

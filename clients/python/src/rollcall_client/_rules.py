@@ -1,5 +1,8 @@
 """The rules for callers that a client holds. Only the background thread uses them."""
 
+from copy import deepcopy
+from typing import NamedTuple
+
 from . import _wire as wire
 
 
@@ -14,6 +17,11 @@ def rule_of(answer: wire.FollowResponse | None) -> wire.CallerRule | None:
     return answer.rule if answer is not None and answer.HasField("rule") else None
 
 
+class _Held(NamedTuple):
+    rule: wire.CallerRule
+    header: wire.ResponseHeader  # Of the last response after which it was held.
+
+
 class HeldRules:
     """Writes the held rule into each answer, so that the cache and forked children get it too.
 
@@ -21,28 +29,36 @@ class HeldRules:
     """
 
     def __init__(self, parent: "HeldRules | None" = None) -> None:
-        self._rules: dict[tuple[str, str], wire.CallerRule] = parent._rules.copy() if parent else {}
+        self._rules: dict[tuple[str, str], _Held] = parent._rules.copy() if parent else {}
 
-    def answered(self, service: tuple[str, str], answer: wire.FollowResponse) -> None:
-        """A restore or a loss of data changes the cluster's id, and must not weaken a rule."""
-        held = self._rules.get(service)
-        if held is not None and answer.header.cluster_id not in (held.cluster_id, answer.rule.cluster_id):
-            answer.rule.CopyFrom(held)
+    def answered(self, service: tuple[str, str], answer: wire.FollowResponse) -> bool:
+        """Returns False if the answer is older than the held rule.
+
+        Neither a lagging member nor a restore or a loss of data, which change the cluster's id, may weaken a rule.
+        """
+        held, header = self._rules.get(service), answer.header
+        if held and header.cluster_id == held.header.cluster_id and header.revision < held.header.revision:
+            answer.rule.CopyFrom(held.rule)
+            return False
+        if held and header.cluster_id not in (held.rule.cluster_id, answer.rule.cluster_id):
+            answer.rule.CopyFrom(held.rule)
         elif answer.HasField("rule"):
             # From now on it follows this cluster, which may soon get a stronger rule back from a relay.
-            answer.rule.cluster_id = answer.header.cluster_id
+            answer.rule.cluster_id = header.cluster_id
         self._hold(service, answer)
+        return True
 
     def recalled(self, service: tuple[str, str], answer: wire.FollowResponse) -> None:
         """An answer from the cache may be older than the held rule."""
         held = self._rules.get(service)
-        if held is not None and strength(held) >= strength(rule_of(answer)):
-            answer.rule.CopyFrom(held)
-        self._hold(service, answer)
+        if held and strength(held.rule) >= strength(rule_of(answer)):
+            answer.rule.CopyFrom(held.rule)
+        else:
+            self._hold(service, answer)
 
     def _hold(self, service: tuple[str, str], answer: wire.FollowResponse) -> None:
         if answer.HasField("rule"):
-            self._rules[service] = wire.CallerRule()
-            self._rules[service].CopyFrom(answer.rule)  # A reference would keep the whole answer in memory.
+            # A reference would keep the whole answer in memory.
+            self._rules[service] = _Held(deepcopy(answer.rule), deepcopy(answer.header))
         else:
             self._rules.pop(service, None)
