@@ -162,6 +162,14 @@ def test_a_redirect_to_an_instance_keeps_tls(start: Start, rules: Rules, connect
     assert (set(first.callers.values()), len(first.arrivals), second.connections) == ({"front"}, 8, 0)
 
 
+def test_a_redirect_to_a_name_of_the_service_keeps_tls(start: Start, connect: Connect) -> None:
+    relay = start("web")
+    headers = {"Move-To": f"http://localhost:{relay.server_port}/a"}
+    connect(host_header="localhost")("GET", "http://web/307", headers=headers)
+    connect()("GET", "http://web/307", headers={"Host": "localhost", **headers})
+    assert (set(relay.callers.values()), len(relay.arrivals)) == ({"front"}, 4)
+
+
 def test_changed_files_apply_to_the_next_call(
     start: Start, connect: Connect, files: dict[str, Any], caplog: pytest.LogCaptureFixture
 ) -> None:

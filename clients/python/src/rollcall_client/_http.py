@@ -2,7 +2,7 @@
 
 import os
 import ssl
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import urlsplit, urlunsplit
 
 from . import _limits as limits
@@ -71,7 +71,7 @@ class Call:
         feed: Feed,
         scheme: str,
         method: str,
-        headers: Container[str],
+        headers: Mapping[str, object],
         *,
         replayable: bool,
         can_name: bool,
@@ -132,25 +132,34 @@ class Call:
     def redirect(self, location: str) -> str:
         """A redirect to the called instance stays within the service, and so keeps its credentials and retries."""
         if self.tls:
-            return self._secure_redirect(location)
+            return self._secure_redirect(location, self.tls.server_name)
         for origin in (self.origin, f"{urlsplit(self.origin).scheme}://{self.host}"):
             if location.startswith(f"{origin}/") and not origin.endswith(f"//{self.service}"):
                 return f"{self._scheme}://{self.service}{location.removeprefix(origin)}"
         return location
 
-    def _secure_redirect(self, location: str) -> str:
+    def _secure_redirect(self, location: str, server_name: str) -> str:
         """The program behind a relay sees no TLS, so its redirects to any instance would leave in plaintext."""
         try:
             url = urlsplit(location)
         except ValueError:
             return location
-        own = {self.service, self.host}
+        names = {self.service, self.host, server_name}
+        # A proxy forwards its public name, and the redirect to HTTPS is meant for its client.
+        if url.scheme != "https":
+            names.add(str(self._headers.get("host", "")))
+        names.discard("")
+        own = set(names)
         for target in (self.server.target, *self._feed.targets()):
-            own |= {target.authority, f"{self.service}:{target.port}"}
-        host, default_port = url.netloc.rpartition("@")[2].lower(), 443 if url.scheme == "https" else 80
-        if url.scheme in ("", "http", "https") and {host, f"{host}:{default_port}"} & set(map(str.lower, own)):
+            own |= {target.authority, *(f"{name}:{target.port}" for name in names)}
+        default = ":443" if url.scheme == "https" else ":80"
+        host = url.netloc.rpartition("@")[2].lower().removesuffix(default)
+        if url.scheme not in ("", "http", "https") or not {host, host + default} & set(map(str.lower, own)):
+            return location
+        if url.path.startswith("//"):
             return urlunsplit(url._replace(scheme=self._scheme, netloc=self.service))
-        return location
+        # Unlike the service's URL, a relative one also suits the client of a proxy.
+        return urlunsplit(url._replace(scheme="", netloc="", path=url.path or "/"))
 
     def connect_timeout(self, given: float | None) -> float | None:
         """A dead machine does not respond at all, so the wait is short while another instance is left."""
