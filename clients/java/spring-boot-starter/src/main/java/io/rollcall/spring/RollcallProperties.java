@@ -70,95 +70,7 @@ public record RollcallProperties(
   @ConstructorBinding
   public RollcallProperties {}
 
-  /** Leaves the identity unset. */
-  public RollcallProperties(
-      boolean enabled,
-      boolean register,
-      List<String> servers,
-      List<String> preferredServers,
-      String namespace,
-      String zone,
-      String service,
-      String id,
-      String cache,
-      String ca,
-      String certificate,
-      String key,
-      String token,
-      String tokenFile,
-      Duration timeout,
-      OwnInstance instance,
-      Map<String, Selection> services,
-      boolean consulPrefixes,
-      Boolean passOverSlow) {
-    this(
-        enabled,
-        register,
-        servers,
-        preferredServers,
-        namespace,
-        zone,
-        service,
-        id,
-        cache,
-        ca,
-        certificate,
-        key,
-        token,
-        tokenFile,
-        timeout,
-        instance,
-        services,
-        consulPrefixes,
-        passOverSlow,
-        null,
-        null,
-        null);
-  }
-
-  /** Leaves passOverSlow unset. */
-  public RollcallProperties(
-      boolean enabled,
-      boolean register,
-      List<String> servers,
-      List<String> preferredServers,
-      String namespace,
-      String zone,
-      String service,
-      String id,
-      String cache,
-      String ca,
-      String certificate,
-      String key,
-      String token,
-      String tokenFile,
-      Duration timeout,
-      OwnInstance instance,
-      Map<String, Selection> services,
-      boolean consulPrefixes) {
-    this(
-        enabled,
-        register,
-        servers,
-        preferredServers,
-        namespace,
-        zone,
-        service,
-        id,
-        cache,
-        ca,
-        certificate,
-        key,
-        token,
-        tokenFile,
-        timeout,
-        instance,
-        services,
-        consulPrefixes,
-        null);
-  }
-
-  /** Uses the default prefixes. */
+  /** Leaves the later properties at their defaults. */
   public RollcallProperties(
       boolean enabled,
       boolean register,
@@ -195,7 +107,11 @@ public record RollcallProperties(
         timeout,
         instance,
         services,
-        false);
+        false,
+        null,
+        null,
+        null,
+        null);
   }
 
   /**

@@ -91,11 +91,11 @@ final class SecureCall {
   /** Like {@link #tls}, for a gateway, whose filters may lead the request elsewhere. */
   CallTls tlsFor(URI url) {
     Choice now = choice;
-    return now != null
-            && url != null
-            && url.getHost() != null
-            && now.tls.protects(now.instance.getUri(), url.getHost(), url.getPort())
-        ? now.tls
-        : null;
+    if (now == null || url == null || url.getHost() == null) {
+      return null;
+    }
+    int usualPort = "https".equalsIgnoreCase(url.getScheme()) ? 443 : 80;
+    int port = url.getPort() < 0 ? usualPort : url.getPort();
+    return now.tls.protects(now.instance.getUri(), url.getHost(), port) ? now.tls : null;
   }
 }
