@@ -296,9 +296,10 @@ export class RoutingFeed implements Follower {
   }
 }
 
-/** A stale read may come from a member that has not yet applied the held rule. */
-function isBehind({ clusterId, revision }: RoutingAnswer, held: HeldRule | undefined): boolean {
-  return held?.rule !== undefined && clusterId === held.clusterId && revision < held.revision;
+/** A stale read may come from a member that has not yet applied the held rule. It can only strengthen that. */
+function isBehind(answer: RoutingAnswer, held: HeldRule | undefined): boolean {
+  if (held?.rule === undefined || strengthOf(answer) > strengthOf(held)) return false;
+  return answer.clusterId === held.clusterId && answer.revision < held.revision;
 }
 
 function strengthOf(held: HeldRule | undefined): number {

@@ -74,3 +74,8 @@ it('prefers a cached rule to a restored open one that another resolver holds', (
   feedOf({ isTemporary: true })(restored);
   expect(feedOf()(restored)).toBe('enforce');
 });
+
+it('takes a stronger rule from a member that is behind', () => {
+  cached = answerOf('old', 100, 'open');
+  expect(feedOf()(answerOf('old', 50, 'enforce'))).toBe('enforce');
+});
