@@ -33,7 +33,7 @@ beforeEach(() => {
       await hold();
       isLocked = false;
     }));
-  vi.stubGlobal('location', { href: 'https://registry.test/ui/' });
+  vi.stubGlobal('location', { href: 'https://rollcall.test/ui/' });
   vi.stubGlobal('window', { localStorage, sessionStorage: storageOf(new Map()), dispatchEvent: () => true });
   vi.stubGlobal('navigator', { locks: { request } });
   vi.stubGlobal('fetch', (_url: string, { body }: { readonly body: string }) => {
