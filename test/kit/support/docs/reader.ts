@@ -69,6 +69,8 @@ export class Reader {
       return;
     }
     const isMember = command.startsWith('rollcall serve ');
+    // The wait runs this command. On a busy machine, a second run could meet an election.
+    if (this.#membersAreNew && command === 'rollcall status' && output === undefined) return this.#membersServe();
     if (!isMember) await this.#membersServe();
     const running = this.#start(command);
     if (command === 'rollcall dev') await this.#findMember(running);
@@ -157,7 +159,8 @@ export class Reader {
 }
 
 async function expectSuccess(running: TerminalCommand): Promise<void> {
-  expect({ exitCode: await running.exitCode(), output: running.output }).toMatchObject({ exitCode: 0 });
+  const exitCode = await running.exitCode();
+  expect(exitCode, running.output).toBe(0);
 }
 
 function expectShown(output: string, shown: readonly string[]): void {
