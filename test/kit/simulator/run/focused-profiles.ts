@@ -55,6 +55,13 @@ export const focusedProfiles = {
     work: { ...unaryOnly, actions: 60 },
     beginsOlder: true,
   },
+  replacements: {
+    faultNames: ['order-replace', 'slow-follower', 'slow-disk'],
+    faults: 14,
+    safetyMs: 40_000,
+    syncMsMax: 150,
+    work: { ...unaryOnly, actions: 200 },
+  },
   reads: {
     faultNames: ['slow-follower', 'order-transfer', 'kill-leader'],
     faults: 16,
