@@ -160,7 +160,7 @@ export class Reader {
 
 async function expectSuccess(running: TerminalCommand): Promise<void> {
   const exitCode = await running.exitCode();
-  expect(exitCode, running.output).toBe(0);
+  expect({ exitCode, output: exitCode === 0 ? '' : running.output }).toEqual({ exitCode: 0, output: '' });
 }
 
 function expectShown(output: string, shown: readonly string[]): void {
