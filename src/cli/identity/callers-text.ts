@@ -115,7 +115,7 @@ export async function showProposal(
     proposed.map((id) => nameOf(id, rule, name)).join(','),
   ];
   if (context.namespaceGiven) words.push('--namespace', name.namespace);
-  // Without --context, the command would enforce the rule in another cluster.
+  // The program's name includes --context, without which the command could change another cluster.
   const program = context.io.programName.replace(/ --namespace .*/s, '');
   await output.lines([`${program} ${words.map(quoteIfNeeded).join(' ')}`]);
 }

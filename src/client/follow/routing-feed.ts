@@ -296,7 +296,7 @@ export class RoutingFeed implements Follower {
   }
 }
 
-/** A stale read may come from a member that has not yet applied the held rule. It can only strengthen that. */
+/** A stale read may come from a member that has not yet applied the held rule. A stronger rule still counts. */
 function isBehind(answer: RoutingAnswer, held: HeldRule | undefined): boolean {
   if (held?.rule === undefined || strengthOf(answer) > strengthOf(held)) return false;
   return answer.clusterId === held.clusterId && answer.revision < held.revision;

@@ -17,12 +17,13 @@ const takeOverMs = 250;
 export async function claimPort(port: number, target: string): Promise<() => void> {
   const path = `\0rollcall-relay-${port}`;
   const server = createServer((socket) => socket.on('error', () => undefined).end(target)).unref();
-  const isTaken = (): Promise<boolean> =>
+  const tryClaim = (): Promise<boolean> =>
     once(server.listen(path), 'listening').then(
-      () => false,
-      ({ code }: NodeJS.ErrnoException) => code === 'EADDRINUSE',
+      () => true,
+      // Other systems have no abstract sockets, and so no claims.
+      ({ code }: NodeJS.ErrnoException) => code !== 'EADDRINUSE',
     );
-  if (!(await isTaken())) return () => void server.close();
+  if (await tryClaim()) return () => void server.close();
   const owner = await text(connect({ path, signal: AbortSignal.timeout(timeoutMs) })).catch(() => target);
   if (owner !== target) {
     throw new IdentityError(
@@ -31,7 +32,7 @@ export async function claimPort(port: number, target: string): Promise<() => voi
     );
   }
   // Another instance of this service has the claim, and may end first, as in a restart.
-  const takeOver = setInterval(() => server.listening || void isTaken(), takeOverMs).unref();
+  const takeOver = setInterval(() => server.listening || void tryClaim(), takeOverMs).unref();
   return () => {
     clearInterval(takeOver);
     server.close();
