@@ -88,18 +88,25 @@ export class LocalState {
     };
   }
 
-  report(): Pick<SyncRequest, 'Checks' | 'ScopedServices' | 'Services'> {
+  /** @param delayed The report must not commit these changes with the agent's permissions. */
+  report(delayed: readonly PendingChange[]): Pick<SyncRequest, 'Checks' | 'ScopedServices' | 'Services'> {
+    const removed = (kind: PendingChange['kind'], present: ReadonlyMap<string, unknown>): readonly Identified[] =>
+      delayed.filter((change) => change.kind === kind && !present.has(keyOf(change)));
+    const updated = new Set(delayed.filter(({ kind }) => kind === 'result').map(keyOf));
     const all = [...this.checks.values()];
     // Without scoped ids, the last entry for an id wins. A check whose service is unknown could match another team's.
     const pending = all.filter(({ isAccepted, service }) => isAccepted !== true && service !== '');
     const Checks = [...pending, ...all.filter(({ isAccepted }) => isAccepted)].map((check) => {
-      const result = this.running(check)?.result;
+      // An expired TTL is the agent's own finding.
+      const isDelayed = updated.has(keyOf(check)) && (check.update?.expiresMs ?? 0) > this.#clock.wallMs();
+      const result = isDelayed ? undefined : this.running(check)?.result;
       return { ID: check.id, Service: check.service, ...(result && { Status: result.status, Output: result.output }) };
     });
+    const services = [...removed('service', this.services), ...this.services.values()];
     return {
-      Services: [...this.services.values()].map(({ id }) => id),
-      ScopedServices: [...this.services.keys()],
-      Checks,
+      Services: services.map(({ id }) => id),
+      ScopedServices: services.map(keyOf),
+      Checks: [...removed('check', this.checks).map(({ id, service }) => ({ ID: id, Service: service })), ...Checks],
     };
   }
 

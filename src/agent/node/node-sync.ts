@@ -231,8 +231,8 @@ export class NodeSync {
   }
 
   async #report(): Promise<Reported> {
-    await this.#replay.run();
-    const reported = await this.#sendReport({ Overdue: [...this.#overdue], ...this.state.report() });
+    const delayed = await this.#replay.run();
+    const reported = await this.#sendReport({ Overdue: [...this.#overdue], ...this.state.report(delayed) });
     this.#overdue.clear();
     return reported;
   }

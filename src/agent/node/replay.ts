@@ -35,15 +35,20 @@ export class Replay {
     this.#registrar = new Registrar(state, permissions, (request) => members.send(request));
   }
 
-  /** A change that the members cannot decide yet stays pending, so that it never holds up the lease. */
-  async run(): Promise<void> {
+  /**
+   * A change that the members cannot decide yet stays pending, so that it never holds up the lease. Resolves with those
+   * that got 429, since the members may not have checked their permissions.
+   */
+  async run(): Promise<readonly PendingChange[]> {
     const state = this.#state;
+    const delayed: PendingChange[] = [];
     for (const change of state.pending.all().toSorted((a, b) => this.#rankOf(a) - this.#rankOf(b))) {
       while (state.pending.get(change.kind, change) === change) {
         const token = change.steps.at(-1)?.token;
         const response = await this.#send(change, token);
         // The members have lost the node, so the report has nothing to change.
-        if (response.status === leaseNotHeld) return;
+        if (response.status === leaseNotHeld) return [];
+        if (response.status === 429) delayed.push(change);
         const isDenied = isDenial(response, change) || (await this.#isHidden(response, change, token));
         // A heartbeat may have overtaken the response.
         if (state.pending.get(change.kind, change) !== change || change.steps.at(-1)?.token !== token) break;
@@ -52,6 +57,7 @@ export class Replay {
         else break;
       }
     }
+    return delayed;
   }
 
   /** Removals go first to free their ids. The node's state applies before any service becomes callable. */

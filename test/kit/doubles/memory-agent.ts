@@ -19,6 +19,8 @@ export class MemoryAgent {
   isDiskFull = false;
   /** False: the members take it for an agent from before scoped ids. */
   isScoped = true;
+  /** The members respond to this token with 429. */
+  limitedToken: string | undefined;
   /** The caller's address. */
   from = '127.0.0.1';
   /** Set it before the start, to be another agent than the one at this address. */
@@ -115,6 +117,7 @@ export class MemoryAgent {
       const exchange = async (): Promise<void> => {
         if (this.faults.get(at) === 'refusing') throw new Error('connection refused');
         onSent?.();
+        if (token === this.limitedToken) return resolve({ status: 429, headers: {}, body: Buffer.from('too many') });
         const page = await this.#cluster.open(`${method} ${path}`, body?.toString(), {
           as: token,
           at,

@@ -102,6 +102,21 @@ describe('an agent', () => {
     expect(await atMembers()).toEqual(['web/web:1 alive=critical', 'web2/web2:3']);
   });
 
+  it.for([
+    ['agent/check/pass/alive', ['web/web:1 alive=passing']],
+    ['agent/check/deregister/alive', ['web/web:1']],
+    ['agent/service/deregister/web', []],
+  ] as const)('commits %s only once the members no longer limit its token', async ([path, changed]) => {
+    agent.failAll('refusing');
+    await agent.put(path, undefined, 'web');
+    agent.limitedToken = 'web';
+    await reconnect();
+    expect(await atMembers()).toEqual(unchanged);
+    agent.limitedToken = undefined;
+    await cluster.run(12_000);
+    expect(await atMembers()).toEqual(changed);
+  });
+
   const fatal = { Name: 'fatal', ServiceID: 'web', TTL: '100h', DeregisterCriticalServiceAfter: '1m' };
 
   it.for<readonly [string, Request]>([
