@@ -176,6 +176,26 @@ it('rejects other callers, says why, and still passes the checks of the members'
   expect(reports.map(({ instance }) => instance.check?.path)).toEqual(['/.rollcall/health', '/.rollcall/health']);
 });
 
+it('shows a mere reader no caller that it may not read, unless the rule lists it', async () => {
+  const reader = await cluster.environmentOf('reader');
+  const shownWith = async (...rules: string[]): Promise<string[]> => {
+    await cluster.admin(
+      'role',
+      'set',
+      'reader',
+      '--for',
+      'token:reader',
+      ...rules.flatMap((rule) => ['--allow', rule]),
+    );
+    const command = cluster.spawn(['callers', 'pay'], reader);
+    expect(await command.exitCode).toBe(0);
+    return ['web', 'spy'].filter((name) => command.stdout.includes(name));
+  };
+  expect(await shownWith('read=pay')).toEqual(['web']);
+  expect(await shownWith('read=pay', 'read=spy')).toEqual(['web', 'spy']);
+  expect(await shownWith('read=pay', 'admin=pay')).toEqual(['web', 'spy']);
+});
+
 it('lets only an administrator weaken the rule or the TLS policy', async () => {
   await cluster.admin('secure', 'pay', '--trust', 'roots', '--client-certificate', 'own');
   for (const args of [['--trust', 'roots'], ['--remove']])

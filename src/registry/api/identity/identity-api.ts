@@ -19,6 +19,7 @@ import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import { identityLimits } from '../../../domain/limits/identity-limits.ts';
 import type { Quotas } from '../../../domain/limits/shared-quota.ts';
+import type { SeenCaller } from '../../../domain/security/relays.ts';
 import { defaultTrustDomain, serviceOfId, trustDomainOf } from '../../../domain/security/spiffe-id.ts';
 import type * as wire from '../../../gen/responses.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
@@ -162,7 +163,7 @@ export class IdentityApi {
       return {
         header,
         rules: record === undefined ? [] : [{ ...record, rule: record.policy }],
-        seen: (record && services.get(serviceTarget(name))) ?? [],
+        seen: record === undefined ? [] : this.#shown(services.get(serviceTarget(name)) ?? [], record, caller),
         withoutRelay: withoutRelay.slice(0, identityLimits.instancesListedMax),
         exposed: exposed.slice(0, identityLimits.instancesListedMax),
         ...rest,
@@ -228,6 +229,18 @@ export class IdentityApi {
 
   get #domain(): string {
     return policyOf(this.#table, 'trust', trustName)?.policy.domain ?? defaultTrustDomain;
+  }
+
+  /** Those who decide or enforce the rule need all callers. Others get no name that they could not read elsewhere. */
+  #shown(seen: readonly SeenCaller[], record: PolicyRecord<CallersPolicy>, caller: Caller): readonly SeenCaller[] {
+    const { access } = this.#options;
+    const target = serviceTarget(record);
+    if (access.may(caller, 'admin', target) || access.may(caller, 'identify', target)) return seen;
+    const listed = new Set(record.policy.callers);
+    return seen.filter(({ name }) => {
+      const service = serviceOfId(name);
+      return service === undefined || listed.has(name) || access.sees(caller, serviceTarget(service));
+    });
   }
 
   /** A rule with the identity of another service could lead calls there, so it concerns that service too. */
