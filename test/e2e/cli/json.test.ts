@@ -165,7 +165,7 @@ describe('JSON output', () => {
   });
 
   it('matches the schema for traffic commands', async () => {
-    const web = ['register', 'call', '--endpoint', 'main=http://10.0.0.7:80', '--version', '1.0.0'];
+    const web = ['register', 'call', '--endpoint', 'main=http://127.0.0.1:1', '--version', '1.0.0'];
     await cli(...web, '--id', 'a', '--persistent', '--health', 'http:/healthz');
     await cli(...web, '--id', 'b', '--ttl', '1h');
     expect(await printed('rollcall.resolve.v1', 'resolve', 'call')).toMatchObject({ registered: 2 });

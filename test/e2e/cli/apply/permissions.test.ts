@@ -90,7 +90,7 @@ it('lets only an administrator record the TLS policy of a service that has a rul
 });
 
 it('leaves out of a dump the checks whose headers the caller cannot see', async () => {
-  const instance = '{ service: api, id: a, endpoints: [m=http://10.0.0.9:1], check: http }';
+  const instance = '{ service: api, id: a, endpoints: [m=http://127.0.0.1:1], check: http }';
   await member.must('apply -f -', `namespace: hidden\ninstances: [${instance}]`);
   const { stderr, stdout } = await member.must(`dump --namespace hidden ${as.reader}`);
   expect([stdout, stderr]).toEqual([expect.not.stringContaining('api'), expect.stringContaining('hidden/api/a')]);

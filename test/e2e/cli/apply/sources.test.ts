@@ -9,7 +9,7 @@ import { ApplyMember } from './apply-member.ts';
 const member = new ApplyMember();
 const pruning = (namespace: string, source = 'git'): string => `--namespace ${namespace} --source ${source} --prune`;
 const instance = (id: string, rest = ''): string =>
-  `{ service: db, id: ${id}, endpoints: [m=tcp://10.0.0.9:1]${rest} }`;
+  `{ service: db, id: ${id}, endpoints: [m=tcp://127.0.0.1:1]${rest} }`;
 const base = 'settings: { base: x }';
 
 it('shows a difference, applies it, and then makes no revision', async () => {
@@ -30,7 +30,7 @@ it('shows a difference, applies it, and then makes no revision', async () => {
         - x
     ~ instance one/db/a
           endpoints:
-            - m=tcp://10.0.0.9:1
+            - m=tcp://127.0.0.1:1
         + weight: 5
     - zones one/db
         - zones: "off"
@@ -85,7 +85,7 @@ it('prunes only what the source has applied, as it has applied it', async () => 
   for (const namespace of ['prune', 'staging']) await member.must(`apply -f - ${pruning(namespace)}`, text);
   for (const line of ['set manual 1', 'set edited 2', 'set secret 1 --secret', 'delete gone'])
     await member.must(`config ${line} --namespace prune`);
-  await member.must('register db --id a --ttl 1h --endpoint m=tcp://10.0.0.9:1 --namespace prune');
+  await member.must('register db --id a --ttl 1h --endpoint m=tcp://127.0.0.1:1 --namespace prune');
   const { stdout } = await member.must(`apply -f - ${pruning('prune')}`, base);
   expect(stdout.match(/^\w+ +\w+ [\w/]+/gm)?.sort()).toEqual([
     'kept     instance prune/db/a',
@@ -137,7 +137,7 @@ instances: [${instance('a', check('hunter5'))}]`;
 it('leaves a released setting and the instances of others alone', async () => {
   await member.must('config set a 1 --namespace held');
   await member.must('config release a 2 --share 10 --namespace held');
-  await member.must('register db --id leased --ttl 1h --endpoint m=tcp://10.0.0.9:1 --namespace held');
+  await member.must('register db --id leased --ttl 1h --endpoint m=tcp://127.0.0.1:1 --namespace held');
   await member.must('apply -f - --namespace held', instance('synced', ', metadata: { rollcall-sync: eureka }'));
   const text = `settings: { a: 3, b: 1 }\ninstances: [${instance('leased')}, ${instance('synced')}]`;
   const { exitCode, stderr } = await member.apply(text, pruning('held'));
