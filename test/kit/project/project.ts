@@ -39,6 +39,7 @@ const skippedPaths: ReadonlySet<string> = new Set([
   'clients/java/build',
   'clients/python/build',
   'examples/mesh/go/build',
+  'test/release/deployment/cert-manager/build',
   'test/release/http2/build',
   'test/release/sync/go/build',
 ]);
