@@ -64,7 +64,10 @@ describe.each(['oldest', 'newest'])('with the %s Go', { timeout }, (age) => {
   const go = (...args: string[]) => promisify(execFile)(join(cwd, `build/go-${age}`), args, { cwd, env, timeout });
 
   it("the library's tests pass", async () => {
-    const { stdout } = await go('test', '-vet=off', './...').catch((error: { stdout: string }) => error);
+    // A run that is killed has printed `ok` for its first packages, and no `FAIL`.
+    const { stdout } = await go('test', '-vet=off', './...').catch((error: Error & { stdout: string }) => {
+      throw new Error(`${error.message}\n${error.stdout}`);
+    });
     expect(stdout).toMatch(/^ok/m);
     expect(stdout).not.toContain('FAIL');
   });
