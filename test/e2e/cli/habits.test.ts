@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { until } from '../../kit/doubles/fake-member.ts';
 import { type RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
@@ -58,6 +58,7 @@ describe('--all-namespaces', () => {
 
   it('finds a namespace that has only a lock', async () => {
     const holder = startCli('lock', 'nightly', '-n', 'jobs', '--', 'sleep', '600');
+    onTestFinished(() => holder.interrupt());
     await expect.poll(() => cells('locks -A -o name'), { timeout: 30_000 }).toEqual(['jobs/nightly']);
     holder.interrupt();
     await holder.exitCode;

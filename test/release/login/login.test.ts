@@ -111,6 +111,7 @@ describe.skipIf(!hasBrowser)('the web UI below the path of a proxy', () => {
   it('goes on after an outage of the provider', async () => {
     const page = await signIn('carol');
     company.outage.isOn = true;
+    onTestFinished(() => void (company.outage.isOn = false));
     await expect.poll(textOf(page), eventually).toContain('The login cannot be renewed');
     company.outage.isOn = false;
     await expect.poll(textOf(page), eventually).not.toContain('cannot be renewed');
