@@ -1,4 +1,4 @@
-// A program for prober.test.ts: a member that listens and says on which port. It ends with its input.
+// A program for peer-prober.test.ts: a member that listens and says on which port. It ends with its input.
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
 

@@ -20,11 +20,11 @@ export class NameServer {
   async listen(host: string): Promise<void> {
     this.#socket.on('message', (query, { address, port }) => {
       // Members may still query after this server has closed, and sending on a closed socket throws.
-      const response = setTimeout(() => {
-        this.#late.delete(response);
+      const timer = setTimeout(() => {
+        this.#late.delete(timer);
         this.#socket.send(this.#respond(query), port, address);
       }, this.delayMs);
-      this.#late.add(response);
+      this.#late.add(timer);
     });
     this.#socket.bind(53, host);
     await once(this.#socket, 'listening');
@@ -36,7 +36,7 @@ export class NameServer {
   }
 
   close(): void {
-    for (const response of this.#late) clearTimeout(response);
+    for (const timer of this.#late) clearTimeout(timer);
     this.#socket.close();
   }
 
