@@ -148,10 +148,11 @@ export class MemberPool {
         this.#isDown = false;
         this.#servedMs.set(member, this.#clock.monotonicMs());
       }
-      if (notApplied.has(reason)) call.mayRepeat = true;
+      // After a stall, a member may find that a request is late before it reads it.
+      if (notApplied.has(reason) || response.status === 408) call.mayRepeat = true;
       else if (reason !== 'OUTCOME_UNKNOWN') return response;
       this.#leave(member);
-      return response.body.toString();
+      return response.body.toString() || `status ${response.status}`;
     } catch (error) {
       if (cancelled?.aborted !== true) this.#leave(member);
       return messageOf(signal.aborted ? signal.reason : error);

@@ -9,8 +9,8 @@ import { type ConsulCluster, type ConsulResponse, FakeSocket, textOf } from './c
 
 /** An agent on the virtual time of a cluster in memory. Its requests go to member `a` first. */
 export class MemoryAgent {
-  /** `silent` drops all packets, and `lossy` closes the connection in place of each response. */
-  readonly faults = new Map<string, 'refusing' | 'silent' | 'lossy'>();
+  /** `silent` drops all packets, `lossy` closes the connection in place of each response, and `late` sends 408. */
+  readonly faults = new Map<string, 'refusing' | 'silent' | 'lossy' | 'late'>();
   readonly warnings: string[] = [];
   /** The content of its configuration file. */
   file: object = {};
@@ -117,6 +117,7 @@ export class MemoryAgent {
       const exchange = async (): Promise<void> => {
         if (this.faults.get(at) === 'refusing') throw new Error('connection refused');
         onSent?.();
+        if (this.faults.get(at) === 'late') return resolve({ status: 408, headers: {}, body: Buffer.alloc(0) });
         if (token === this.limitedToken) return resolve({ status: 429, headers: {}, body: Buffer.from('too many') });
         const page = await this.#cluster.open(`${method} ${path}`, body?.toString(), {
           as: token,

@@ -47,6 +47,12 @@ it('fails over a write only if no member has received it', async () => {
   expect(await cluster.json('session/list')).toHaveLength(2);
 });
 
+it('fails over a write that a stalled member has not read in time', async () => {
+  agent.faults.set('a', 'late');
+  await agent.put('session/create');
+  expect(await cluster.json('session/list')).toHaveLength(1);
+});
+
 it.each(['silent', 'refusing'] as const)(
   'when all members are %s, serves only stale service reads that it cached for the same token',
   async (fault) => {
