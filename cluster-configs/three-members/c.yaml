@@ -227,7 +227,7 @@ limits:
   streamsPerConnectionMax: 128
   # Watches on one connection, over all its streams. Default: 1000
   watchesPerConnectionMax: 1000
-  # Events buffered for a slow watcher. Beyond this, it gets a fresh snapshot instead. Default: 4 MiB
+  # Events buffered for a slow watcher. Beyond this, it gets only each instance's latest state. Default: 4 MiB
   watchBacklogBytesMax: 4 MiB
 
 # The member's log messages.
