@@ -8,7 +8,7 @@ import { must } from '../../../src/base/assert.ts';
 import { readText, repositoryPaths, root } from '../../kit/project/project.ts';
 import type { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
-// The pages name a release, while package.json has a version between two.
+// The pages name a release, while package.json may have a version between two.
 export const version = must(
   /rollcall-([\d.]+)-linux/.exec(readText('docs/guides/install.md'))?.[1],
   'a version in install.md',

@@ -156,7 +156,7 @@ it('uses RSA certificates of another issuer, which Kubernetes replaces by a link
   const call = async (client: RollcallClient): Promise<void> =>
     expect((await client.fetch('bank', '/')).status).toBe(200);
   await call(clientOf(cluster.servers, own));
-  expect(await callAsWeb('bank')).not.toContain('status 200');
+  expect(await callAsWeb('bank')).toContain('its certificate is not from a trusted root');
   mount('second');
   const renewed = clientOf(cluster.servers, own);
   await vi.waitFor(() => call(renewed), waiting);

@@ -10,7 +10,7 @@ import { GrpcCalls, retryable } from '../../kit/processes/grpc-calls.ts';
 import { canLimitMemory, MemoryGroups } from '../../kit/processes/memory-groups.ts';
 import { launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
 import { root } from '../../kit/project/project.ts';
-import { type Call, type Load, loads } from './loads.ts';
+import { type Call, type Load, loads, untilKnown } from './loads.ts';
 
 const mib = 1024 * 1024;
 const writers = 32;
@@ -107,7 +107,8 @@ describe.each([
 
   const put = async (path: string, body?: object): Promise<void> => {
     const response = await fetch(`${consul}/v1/${path}`, { method: 'PUT', body: JSON.stringify(body) });
-    expect([response.status, await response.text()]).toEqual([200, 'true']);
+    const text = await response.text();
+    if (text !== 'true') throw new Error(`${response.status}: ${text}`);
   };
   const setStatus = (Status: string, Output: string) =>
     put('catalog/register', {
@@ -134,7 +135,7 @@ describe.each([
     await fill(load);
     const [fullMib, instances] = [await stateMib(), (await cluster.whole(waitMs)).instances];
 
-    await vi.waitFor(() => setStatus('critical', 'connection refused'), { timeout: 4_000 });
+    await untilKnown(() => setStatus('critical', 'connection refused'));
     expect(await passing()).toEqual([]);
     await listEverything();
 

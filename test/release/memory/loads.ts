@@ -65,11 +65,11 @@ function keys(perBatch: number, nameOf: () => string, valueBytes: number): LoadO
   });
 }
 
-/** Repeats a removal that timed out on a busy machine. A rejection for lack of memory fails. */
-async function untilKnown(remove: () => Promise<unknown>): Promise<void> {
+/** Repeats a write that timed out on a busy machine. A rejection for lack of memory fails. */
+export async function untilKnown(write: () => Promise<unknown>): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return void (await remove());
+      return void (await write());
     } catch (error) {
       if (String(error).includes('memory') || attempt === 50) throw error;
     }

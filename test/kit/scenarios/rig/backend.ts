@@ -2,6 +2,10 @@ import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingHttpHeaders } from 'node:http';
 import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { createServer, type Socket } from 'node:net';
+import { SeededRandom } from '../../../../src/base/random.ts';
+
+const random = new SeededRandom(1);
+const fraction = (): number => random.below('latency', 2 ** 32) / 2 ** 32;
 
 /** An HTTP status, no response, or a broken connection after the request has arrived. */
 export type Behavior = 200 | 500 | 503 | 'hang' | 'reset';
@@ -87,7 +91,7 @@ export class Backend {
 
   #delay(respond: () => void): void {
     if (this.latency === undefined) return respond();
-    const normal = Math.sqrt(-2 * Math.log(1 - Math.random())) * Math.cos(2 * Math.PI * Math.random());
+    const normal = Math.sqrt(-2 * Math.log(1 - fraction())) * Math.cos(2 * Math.PI * fraction());
     setTimeout(respond, this.latency.ms * Math.exp(this.latency.tail * normal)).unref();
   }
 
