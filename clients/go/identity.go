@@ -93,15 +93,19 @@ type heldRule struct {
 	header *pb.ResponseHeader // Of the last response after which it was held.
 }
 
-// answered returns the rule that holds after an answer, and whether the answer is older than that rule. Neither a
-// lagging member nor a restore or a loss of data, which change the cluster's id, may weaken it.
+// answered returns the rule that holds after an answer, and whether the answer is older and no stronger than that rule.
+// Neither a lagging member nor a restore or a loss of data, which change the cluster's id, may weaken it.
 func (h *heldRules) answered(query routing.Query, answer *pb.FollowResponse) (rule *pb.CallerRule, isBehind bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key, cluster := serviceName{query.Namespace, query.Service}, answer.GetHeader().GetClusterId()
 	held := h.all[key]
 	if isOlder(answer.Header, held.header) {
-		return held.rule, true
+		if strength(answer.Rule) <= strength(held.rule) {
+			return held.rule, true
+		}
+		// The revision must not fall, also in the cache, or the member's next answer could weaken the rule.
+		answer.Header.Revision = held.header.Revision
 	}
 	if held.rule != nil && held.rule.ClusterId != cluster && answer.Rule.GetClusterId() != cluster {
 		return h.hold(key, held.rule, answer.Header), false

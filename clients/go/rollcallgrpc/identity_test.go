@@ -361,6 +361,24 @@ func TestLaggingMemberKeepsTheRule(t *testing.T) {
 	})
 }
 
+func TestLaggingMemberStrengthensTheRule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config, network, _ := identified(t)
+		open, stronger := enforced("a", "web"), enforced("a", "web")
+		open.Header.Revision, open.Rule.Mode = 100, pb.CallerMode_CALLER_MODE_OPEN
+		stronger.Header.Revision = 50
+		for _, answer := range []*pb.FollowResponse{open, stronger, membertest.Answer("a", 60, "web")} {
+			client := newCaller(t, config)
+			go client.MutualTLS(t.Context(), "web")
+			network.Accept(pb.MethodFollow).Send(answer)
+			if settings, err := client.MutualTLS(t.Context(), "web"); err != nil || (settings == nil) != (answer == open) {
+				t.Fatalf("at revision %d, mutual TLS is %t; error: %v", answer.Header.Revision, settings != nil, err)
+			}
+			client.Close()
+		}
+	})
+}
+
 func TestMutualTLSFailsWhileTheRuleIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		config, _, _ := identified(t)

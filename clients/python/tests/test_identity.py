@@ -277,6 +277,13 @@ def test_a_lagging_member_keeps_the_rule(cluster: Cluster, files: dict[str, Any]
         assert not client.pick("web").tls
 
 
+def test_a_lagging_member_strengthens_the_rule(cluster: Cluster, files: dict[str, Any], tmp_path: Path) -> None:
+    for revision, mode, is_secure in ((100, OPEN, False), (50, ENFORCE, True), (60, None, True), (101, None, False)):
+        Rules(cluster, revision).set(mode, 1)
+        with Client(cluster.addresses, timeout=TIMEOUT, cache=tmp_path / "cache", **files) as client:
+            assert bool(client.pick("web").tls) == is_secure
+
+
 def test_a_pick_has_a_context(start: Start, client: Client) -> None:
     address = "127.0.0.1", start("web").server_port
     web, pay = client.pick("web").tls, client.pick("pay").tls

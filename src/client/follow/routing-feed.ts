@@ -116,9 +116,13 @@ export class RoutingFeed implements Follower {
     return [...(this.#loaded?.candidates.values() ?? [])];
   }
 
-  /** Writes the cache file, unless the answer came from there or is older than the held rule. */
+  /** Writes the cache file, unless the answer came from there, or is behind and has no stronger rule. */
   save(answer: RoutingAnswer): void {
-    if (this.#last?.isCached === false && !isBehind(answer, this.#held)) this.#cache?.write(answer);
+    if (this.#last?.isCached !== false) return;
+    const revision = latestRevision(answer, this.#held);
+    if (revision === answer.revision) this.#cache?.write(answer);
+    else if (strengthOf(answer) > strengthOf(this.#cache?.read({ isQuiet: true })?.value))
+      this.#cache?.write({ ...answer, revision });
   }
 
   /**
@@ -167,8 +171,9 @@ export class RoutingFeed implements Follower {
       this.#closeWatch();
       this.#loaded = undefined;
     }
-    const { clusterId, revision, rule } = answer;
+    const { clusterId, rule } = answer;
     const held = this.#heldRule();
+    const revision = latestRevision(answer, held);
     this.#hold(isBehind(answer, held) ? held : { clusterId, revision, rule: heldAfter(held?.rule, rule, clusterId) });
     this.#deliver(answer, ageMs, false);
   }
@@ -298,8 +303,12 @@ export class RoutingFeed implements Follower {
 
 /** A stale read may come from a member that has not yet applied the held rule. A stronger rule still counts. */
 function isBehind(answer: RoutingAnswer, held: HeldRule | undefined): boolean {
-  if (held?.rule === undefined || strengthOf(answer) > strengthOf(held)) return false;
-  return answer.clusterId === held.clusterId && answer.revision < held.revision;
+  return answer.revision < latestRevision(answer, held) && strengthOf(answer) <= strengthOf(held);
+}
+
+/** The revision of a held rule never falls, or the next response of a member that is behind could weaken it. */
+function latestRevision({ clusterId, revision }: RoutingAnswer, held: HeldRule | undefined): number {
+  return held?.rule !== undefined && held.clusterId === clusterId ? Math.max(revision, held.revision) : revision;
 }
 
 function strengthOf(held: HeldRule | undefined): number {

@@ -79,3 +79,10 @@ it('takes a stronger rule from a member that is behind', () => {
   cached = answerOf('old', 100, 'open');
   expect(feedOf()(answerOf('old', 50, 'enforce'))).toBe('enforce');
 });
+
+it('keeps the held revision with a stronger rule from a member that is behind', () => {
+  cached = answerOf('old', 100, 'report');
+  const respond = feedOf();
+  expect([respond(answerOf('old', 50, 'enforce')), respond(answerOf('old', 60))]).toEqual(['enforce', 'enforce']);
+  expect(cached).toEqual(answerOf('old', 100, 'enforce'));
+});

@@ -32,14 +32,17 @@ class HeldRules:
         self._rules: dict[tuple[str, str], _Held] = parent._rules.copy() if parent else {}
 
     def answered(self, service: tuple[str, str], answer: wire.FollowResponse) -> bool:
-        """Returns False if the answer is older than the held rule.
+        """Returns False if the answer is older than the held rule, and has no stronger one.
 
         Neither a lagging member nor a restore or a loss of data, which change the cluster's id, may weaken a rule.
         """
         held, header = self._rules.get(service), answer.header
         if held and header.cluster_id == held.header.cluster_id and header.revision < held.header.revision:
-            answer.rule.CopyFrom(held.rule)
-            return False
+            if strength(rule_of(answer)) <= strength(held.rule):
+                answer.rule.CopyFrom(held.rule)
+                return False
+            # The revision must not fall, also in the cache, or the member's next answer could weaken the rule.
+            header.revision = held.header.revision
         if held and header.cluster_id not in (held.rule.cluster_id, answer.rule.cluster_id):
             answer.rule.CopyFrom(held.rule)
         elif answer.HasField("rule"):
