@@ -6,6 +6,7 @@ import struct
 import threading
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import unquote
 
 
 class Backend(ThreadingHTTPServer):
@@ -40,9 +41,10 @@ class _Handler(BaseHTTPRequestHandler):
         if self.path in ("/hang", "/reset"):
             self.close_connection = True
             return
-        self.send_response(int(self.path[1:]) if self.path[1:].isdigit() else 200)
+        to = unquote(self.path.partition("/to/")[2])
+        self.send_response(307 if to else int(self.path[1:]) if self.path[1:].isdigit() else 200)
         location = f"http://{self.headers['host']}/moved" if self.path == "/308" else "/moved"
-        self.send_header("Location", self.headers.get("move-to", location))
+        self.send_header("Location", to or self.headers.get("move-to", location))
         self.send_header("Client-Port", str(self.client_address[1]))
         self.send_header("Content-Length", "0")
         self.end_headers()

@@ -13,6 +13,7 @@ from contextlib import ExitStack
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import aiohttp
 import grpc
@@ -168,6 +169,20 @@ def test_a_redirect_to_a_name_of_the_service_keeps_tls(start: Start, connect: Co
     connect(host_header="localhost")("GET", "http://web/307", headers=headers)
     connect()("GET", "http://web/307", headers={"Host": "localhost", **headers})
     assert (set(relay.callers.values()), len(relay.arrivals)) == ({"front"}, 4)
+
+
+def test_a_redirect_back_from_other_hosts_keeps_tls(start: Start, connect: Connect) -> None:
+    relay, send = start("web"), connect()
+    with Backend() as login:
+        try:
+            other = f"http://127.0.0.1:{login.server_port}"
+            back = f"{other}/to/{quote(relay_url(relay), safe='')}"
+            for location in (back, f"{other}/to/{quote(back, safe='')}"):
+                assert relay.caller(send("GET", "http://web/307", headers={"Move-To": location})) == "front"
+            # Only the redirects that began at the service return to it.
+            assert relay.caller(send("GET", back.replace("127.0.0.1", "localhost", 1))) == "plaintext"
+        finally:
+            login.shutdown()
 
 
 def test_changed_files_apply_to_the_next_call(

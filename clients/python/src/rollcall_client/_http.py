@@ -3,7 +3,8 @@
 import os
 import ssl
 from collections.abc import Callable, Mapping, Sequence
-from urllib.parse import urlsplit, urlunsplit
+from contextvars import ContextVar
+from urllib.parse import SplitResult, urlsplit, urlunsplit
 
 from . import _limits as limits
 from ._balancer import Outcome, Server
@@ -16,6 +17,10 @@ from ._feed import Feed
 from ._spans import start_span
 
 _IDEMPOTENT = frozenset(("DELETE", "GET", "HEAD", "OPTIONS", "PUT", "TRACE"))
+
+# The host of the last redirect, and the calls with mutual TLS that led to it, by service. The HTTP clients do not
+# link the requests of such a series, but send them in one thread or task.
+_series: ContextVar[tuple[str | None, dict[str, "Call"]]] = ContextVar("rollcall_redirects")
 
 
 class Services:
@@ -132,19 +137,30 @@ class Call:
     def redirect(self, location: str) -> str:
         """A redirect to the called instance stays within the service, and so keeps its credentials and retries."""
         if self.tls:
-            return self._secure_redirect(location, self.tls.server_name)
+            return self._secure_redirect(location)
         for origin in (self.origin, f"{urlsplit(self.origin).scheme}://{self.host}"):
             if location.startswith(f"{origin}/") and not origin.endswith(f"//{self.service}"):
                 return f"{self._scheme}://{self.service}{location.removeprefix(origin)}"
         return location
 
-    def _secure_redirect(self, location: str, server_name: str) -> str:
+    def _secure_redirect(self, location: str) -> str:
         """The program behind a relay sees no TLS, so its redirects to any instance would leave in plaintext."""
         try:
             url = urlsplit(location)
         except ValueError:
             return location
-        names = {self.service, self.host, server_name}
+        if not self.protects(url):
+            return location
+        if url.path.startswith("//"):
+            return self.within_service(url)
+        # Unlike the service's URL, a relative one also suits the client of a proxy.
+        return urlunsplit(url._replace(scheme="", netloc="", path=url.path or "/"))
+
+    def protects(self, url: SplitResult) -> bool:
+        """Whether the call has mutual TLS, and the URL leads to an instance or name of its service."""
+        if not self.tls:
+            return False
+        names = {self.service, self.host, self.tls.server_name}
         # A proxy forwards its public name, and the redirect to HTTPS is meant for its client.
         if url.scheme != "https":
             names.add(str(self._headers.get("host", "")))
@@ -154,12 +170,10 @@ class Call:
             own |= {target.authority, *(f"{name}:{target.port}" for name in names)}
         default = ":443" if url.scheme == "https" else ":80"
         host = url.netloc.rpartition("@")[2].lower().removesuffix(default)
-        if url.scheme not in ("", "http", "https") or not {host, host + default} & set(map(str.lower, own)):
-            return location
-        if url.path.startswith("//"):
-            return urlunsplit(url._replace(scheme=self._scheme, netloc=self.service))
-        # Unlike the service's URL, a relative one also suits the client of a proxy.
-        return urlunsplit(url._replace(scheme="", netloc="", path=url.path or "/"))
+        return url.scheme in ("", "http", "https") and bool({host, host + default} & set(map(str.lower, own)))
+
+    def within_service(self, url: SplitResult) -> str:
+        return urlunsplit(url._replace(scheme=self._scheme, netloc=self.service))
 
     def connect_timeout(self, given: float | None) -> float | None:
         """A dead machine does not respond at all, so the wait is short while another instance is left."""
@@ -216,6 +230,26 @@ class Call:
             except RollcallError:
                 return False  # The rule has changed, and the program cannot obey it.
         return server is not None
+
+
+def redirected(url: str, location: str, call: Call | None) -> str:
+    """Returns the `Location` to follow after a request for `url`. `call` is None if its host is no service.
+
+    Another host, such as a login page, may redirect back to an instance of a service that needs mutual TLS.
+    """
+    location = call.redirect(location) if call else location
+    try:
+        host, to = urlsplit(url).hostname, urlsplit(location)
+    except ValueError:
+        return location
+    expected, calls = _series.get((None, {}))
+    calls = {service: each for service, each in calls.items() if host == expected and host != service}
+    if earlier := next((each for each in calls.values() if each.protects(to)), None):
+        location = earlier.within_service(to)
+    if call and call.tls:
+        calls[call.service] = call
+    _series.set((urlsplit(location).hostname or host, calls))
+    return location
 
 
 def causes(error: BaseException) -> list[BaseException]:

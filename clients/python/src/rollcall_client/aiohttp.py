@@ -10,7 +10,7 @@ from multidict import CIMultiDictProxy
 from yarl import URL
 
 from ._errors import RollcallError, invalid
-from ._http import Call, Services
+from ._http import Call, Services, redirected
 
 __all__ = ["DiscoveryError", "Middleware"]
 
@@ -32,7 +32,7 @@ class Middleware:
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
         if not self._services.matches(request.host, None if request.url.is_default_port() else request.port):
-            return await handler(request)
+            return _redirected(None, request, await handler(request))
         call = await self._begin(request)
         while True:
             # Other connectors may ignore the TLS settings of a request.
@@ -53,7 +53,7 @@ class Middleware:
                 else:
                     if not call.responded(response.status):
                         _watch_body(call, response)
-                        return _redirected(call, response)
+                        return _redirected(call, request, response)
                     response.close()
 
     async def _begin(self, request: aiohttp.ClientRequest) -> Call:
@@ -97,11 +97,13 @@ async def _send(
         request._ssl = tls
 
 
-def _redirected(call: Call, response: aiohttp.ClientResponse) -> aiohttp.ClientResponse:
+def _redirected(
+    call: Call | None, request: aiohttp.ClientRequest, response: aiohttp.ClientResponse
+) -> aiohttp.ClientResponse:
     location = response.headers.get("Location", "") if 300 <= response.status < 400 else ""
-    if location and call.redirect(location) != location:
+    if location and (changed := redirected(str(request.url), location, call)) != location:
         headers = response.headers.copy()
-        headers["Location"] = call.redirect(location)
+        headers["Location"] = changed
         # aiohttp has no public way to change the headers of a response.
         response._headers = response._cache["headers"] = CIMultiDictProxy(headers)
     return response

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ._errors import RollcallError
 from ._feed import Feed
-from ._http import Call, Services
+from ._http import Call, Services, redirected
 from ._httpx_body import AsyncBody, SyncBody, watch_body
 from ._httpx_pools import Pools, library_of
 
@@ -51,7 +51,7 @@ class Transport(_Sync):
         services, library, url = self._services, library_of(request.__class__), request.url
         services.drop_inherited(self.close)
         if not services.matches(url.host, url.port):
-            return self._pools.get(library).handle_request(request)
+            return _redirected(None, request, self._pools.get(library).handle_request(request))
         try:
             feed = services.known(url.scheme, url.host) or services.first(url.scheme, url.host, *_timeouts(request))
             call = _begin(library, services, self._pools, feed, request)
@@ -70,7 +70,7 @@ class Transport(_Sync):
                 else:
                     if not call.responded(response.status_code):
                         watch_body(library, call, response, SyncBody)
-                        return _redirected(call, response)
+                        return _redirected(call, request, response)
                     response.close()
 
     def close(self) -> None:
@@ -88,7 +88,7 @@ class AsyncTransport(_Async):
     async def handle_async_request(self, request: Any) -> Any:
         services, library, url = self._services, library_of(request.__class__), request.url
         if not services.matches(url.host, url.port):
-            return await self._pools.get(library).handle_async_request(request)
+            return _redirected(None, request, await self._pools.get(library).handle_async_request(request))
         try:
             feed = services.known(url.scheme, url.host)
             feed = feed or await services.afirst(url.scheme, url.host, *_timeouts(request))
@@ -111,7 +111,7 @@ class AsyncTransport(_Async):
                 else:
                     if not call.responded(response.status_code):
                         watch_body(library, call, response, AsyncBody)
-                        return _redirected(call, response)
+                        return _redirected(call, request, response)
                     await response.aclose()
 
     async def aclose(self) -> None:
@@ -173,9 +173,11 @@ def _addressed(library: Any, call: Call, request: httpx.Request) -> Any:
     return copy
 
 
-def _redirected(call: Call, response: httpx.Response) -> httpx.Response:
+def _redirected(call: Call | None, request: httpx.Request, response: httpx.Response) -> httpx.Response:
     if response.has_redirect_location:
-        response.headers["Location"] = call.redirect(response.headers["Location"])
+        location = redirected(str(request.url), response.headers["Location"], call)
+        if location != response.headers["Location"]:
+            response.headers["Location"] = location
     return response
 
 

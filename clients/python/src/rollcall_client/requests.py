@@ -14,7 +14,7 @@ from requests.adapters import BaseAdapter, HTTPAdapter
 
 from . import _limits as limits
 from ._errors import RollcallError, invalid
-from ._http import Call, Services, causes
+from ._http import Call, Services, causes, redirected
 from ._identity import CallTls
 
 __all__ = ["Adapter", "DiscoveryError"]
@@ -54,7 +54,7 @@ class Adapter(BaseAdapter):
         service = url.hostname or ""
         options: dict[str, Any] = {"stream": stream, "verify": verify, "cert": cert}
         if not self._services.matches(service, url.port):
-            return self._base.send(request, timeout=timeout, proxies=proxies, **options)
+            return _redirected(None, request, self._base.send(request, timeout=timeout, proxies=proxies, **options))
         is_object = isinstance(timeout, urllib3.Timeout)
         connect, read = timeout if isinstance(timeout, tuple) else (None, None) if is_object else (timeout, timeout)
         call = self._begin(url.scheme, service, request, connect, read)
@@ -76,12 +76,10 @@ class Adapter(BaseAdapter):
                         raise
                     continue
                 if not call.responded(response.status_code):
-                    if response.is_redirect:
-                        response.headers["Location"] = call.redirect(response.headers["Location"])
                     # Redirects and digest authentication continue with the name of the service.
                     vars(response).update(url=request.url, request=request, connection=self)
                     _watch_body(call, response)
-                    return response
+                    return _redirected(call, request, response)
                 response.close()
 
     def close(self) -> None:
@@ -113,6 +111,12 @@ class Adapter(BaseAdapter):
             )
         except RollcallError as cause:
             raise _discovery_error(cause, request) from cause
+
+
+def _redirected(call: Call | None, request: requests.PreparedRequest, response: requests.Response) -> requests.Response:
+    if response.is_redirect:
+        response.headers["Location"] = redirected(request.url or "", response.headers["Location"], call)
+    return response
 
 
 def _discovery_error(cause: RollcallError, request: requests.PreparedRequest) -> DiscoveryError:
