@@ -185,10 +185,17 @@ export class KnownPermissions {
     const listedMs = nowMs ?? this.#entries.get(permissions.hash)?.listedMs ?? -Infinity;
     this.#entries.delete(permissions.hash);
     this.#entries.set(permissions.hash, { permissions, token, listedMs });
-    for (const hash of this.#entries.keys()) {
-      if (this.#entries.size <= agentLimits.knownTokensMax) break;
-      this.#entries.delete(hash);
+    while (this.#entries.size > agentLimits.knownTokensMax) this.#evict();
+  }
+
+  /** Invalid tokens go first, since any caller can make up enough of them to displace all valid ones. */
+  #evict(): void {
+    let oldest: string | undefined;
+    for (const [hash, { permissions }] of this.#entries) {
+      if (permissions.isInvalid === true) return void this.#entries.delete(hash);
+      oldest ??= hash;
     }
+    if (oldest !== undefined) this.#entries.delete(oldest);
   }
 }
 
