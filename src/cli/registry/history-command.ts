@@ -68,6 +68,9 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
       const history = mergedChanges(histories, limit);
       if (context.output.format === 'json') await printJson(context, service ?? '', history);
       else await printTable(context, service ?? '', history, flags);
+      // Members list only namespaces with content.
+      if (context.allNamespaces === true)
+        context.output.message('note: -A may leave out a namespace whose last instance is gone; name it with -n');
     });
 }
 

@@ -76,6 +76,13 @@ describe('--all-namespaces', () => {
     }
     expect(ids).toEqual(['c', 'b', 'a']);
   });
+
+  it('says how to get the history of a namespace without instances', async () => {
+    await register('emptied', 'web', 'last');
+    await run('deregister web -n emptied --id last');
+    expect((await typed('history -A')).stderr).toContain('whose last instance is gone; name it with -n');
+    expect(await run('history -n emptied')).toContain('last');
+  });
 });
 
 it.each([
