@@ -61,7 +61,8 @@ followPages(standalone, {
 });
 
 it.concurrent('the pages that expect a cluster work with one', async () => {
-  const texts = withCluster.map(readText);
+  // The member connects to the remotes that a page names, so their host names must not reach it.
+  const texts = withCluster.map((path) => readText(path).replaceAll(/\b[a-z][\w.-]*:740\d\b/g, '127.0.0.1:1'));
   const before = [
     'rollcall dev',
     'rollcall register web --id web-1 --endpoint main=http://127.0.0.1:1 --persistent',
