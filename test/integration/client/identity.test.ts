@@ -104,6 +104,8 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
     const { call } = caller();
     const results = new Set([await call()]);
     const over = new AbortController();
+    // After a failure, the lanes would call a closed client without end.
+    onTestFinished(() => over.abort());
     const lanes = Array.from({ length: 4 }, async () => {
       while (!over.signal.aborted) results.add(await call());
     });
