@@ -267,7 +267,7 @@ it('limits stalled handshakes, and serves another address meanwhile', async () =
   expect(await exchange(secure(web))).toBe(request);
   await vi.waitUntil(() => stalled.every(({ destroyed }) => destroyed), waiting);
   expect(state.received).toBe(request);
-}, 60_000);
+});
 
 it('limits open connections, at the cost of the caller with the most', async () => {
   // With this many relays, each gets the minimum number of file descriptors.

@@ -56,7 +56,7 @@ async function start() {
   return { client, collector, url: gateway.url, web };
 }
 
-it.each(['library', 'gateway'])('the %s counts only a broken body as an error', { timeout: 90_000 }, async (via) => {
+it.each(['library', 'gateway'])('the %s counts only a broken body as an error', async (via) => {
   const { client, collector, url, web } = await start();
   // Garbage collection would cancel the endless response.
   const kept: Response[] = [];

@@ -11,7 +11,7 @@ import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { callReportMsMax, callReportMsMin, firstCallReportMs, watchesMax } = clientLimits;
 
-/** @param answer The time until the next report, or the error of the member. */
+/** @param response The time until the next report, or the error of the member. */
 function open(response: number | ClientError = callReportMsMin, serviceName?: string) {
   const clock = new ManualClock();
   const reports: RequestOf<'reportCalls'>[] = [];
