@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.ts';
+import { groupBy } from '../base/group-by.ts';
 import { counted } from '../base/text/quantities.ts';
 import { matchAll } from '../core/filter/compile-filter.ts';
 import type { Replica } from '../core/replica/types.ts';
@@ -8,7 +9,7 @@ import { existingIndexIn } from '../frontends/consul/registrations/registered.ts
 import type { OmittedInstances } from '../frontends/dns/hosts/omitted-instances.ts';
 import { serviceTarget } from '../registry/api/allowed-commands.ts';
 import { stateOf } from '../registry/api/registry/health-tally.ts';
-import { type Finding, finding, groupBy, namesOf, shortName } from '../registry/problems/finding.ts';
+import { type Finding, finding, namesOf, shortName } from '../registry/problems/finding.ts';
 import { ownIdentityFindings, ruleFindings } from '../registry/problems/identity-findings.ts';
 import { Incidents } from '../registry/problems/incidents.ts';
 import { type OwnFacts, ProblemMonitor } from '../registry/problems/monitor.ts';

@@ -1,10 +1,11 @@
 // The calls to one service, and which of its instances are peers.
+import { groupBy } from '../../base/group-by.ts';
 import { isCallable, metaOf, warmUpMarkOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ProblemKind } from '../../domain/problems/kinds.ts';
 import { thresholds as t } from '../../domain/problems/thresholds.ts';
 import type { InstanceTally } from '../api/traffic/map-types.ts';
 import type { ServiceTally } from '../api/traffic/recent-calls.ts';
-import { type Finding, finding, groupBy } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 import { placeOf } from './placement.ts';
 import { byRole } from './roles.ts';
 

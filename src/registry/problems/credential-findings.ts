@@ -1,10 +1,11 @@
+import { groupBy } from '../../base/group-by.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { accessTableName, tokensIn } from '../../core/state-machine/tables/access-table.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { renewalMs } from '../../domain/security/certificate-age.ts';
 import type { CredentialUse } from '../../gen/peer-queries.ts';
-import { type Finding, finding, groupBy } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 
 /** A running program uses its credential more often than this, and the leader learns of it. */
 const activeMs = 120_000;

@@ -1,6 +1,7 @@
 // A service often fails because one that it calls does.
+import { groupBy } from '../../base/group-by.ts';
 import type { MapEdge } from '../api/traffic/map-types.ts';
-import { type Finding, groupBy } from './finding.ts';
+import type { Finding } from './finding.ts';
 
 export type Edge = Pick<MapEdge, 'caller' | 'errorsPerMinute' | 'target'>;
 

@@ -73,20 +73,6 @@ export function shortName(target: string): string {
   return target.replace(/^default\//, '');
 }
 
-export function groupBy<Item>(
-  items: Iterable<Item>,
-  keyOfItem: (item: Item) => string,
-): Map<string, [Item, ...Item[]]> {
-  const groups = new Map<string, [Item, ...Item[]]>();
-  for (const item of items) {
-    const key = keyOfItem(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
-}
-
 /** The lower one of an even number; undefined of none. */
 export function medianOf(values: readonly number[]): number | undefined {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)];

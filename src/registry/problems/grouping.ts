@@ -1,4 +1,5 @@
 // Turns the findings that one reader may see into problems. Nothing else goes in, so a group reveals nothing else.
+import { groupBy } from '../../base/group-by.ts';
 import { counted, listText } from '../../base/text/quantities.ts';
 import { failureText } from '../../domain/instances/check-failures.ts';
 import { isCrash } from '../../domain/instances/exit-reason.ts';
@@ -8,15 +9,7 @@ import { descriptionOf, severities } from '../../domain/problems/kinds.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
 import { dependenciesOf, isFailure } from './dependencies.ts';
-import {
-  failingCallersText,
-  type Finding,
-  groupBy,
-  isOutage,
-  namesOf,
-  shortName,
-  unregisteredText,
-} from './finding.ts';
+import { failingCallersText, type Finding, isOutage, namesOf, shortName, unregisteredText } from './finding.ts';
 
 type Group = readonly [Finding, ...Finding[]];
 type Cause = 'agent' | 'host' | 'node' | 'service' | 'version' | 'zone';

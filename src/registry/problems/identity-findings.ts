@@ -1,4 +1,5 @@
 // Problems of identities, and of rules for callers.
+import { groupBy } from '../../base/group-by.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { counted } from '../../base/text/quantities.ts';
 import type { Replica } from '../../core/replica/types.ts';
@@ -10,7 +11,7 @@ import { serviceTarget } from '../api/allowed-commands.ts';
 import type { IdentityApi } from '../api/identity/identity-api.ts';
 import { someOf, relayedInstances } from '../api/identity/relayed-instances.ts';
 import type { ServiceView } from '../api/traffic/service-view.ts';
-import { type Finding, finding, groupBy, namesOf, shortName } from './finding.ts';
+import { type Finding, finding, namesOf, shortName } from './finding.ts';
 import { mostImportant } from './tracker.ts';
 
 const rejectedMs = 60_000;

@@ -1,10 +1,11 @@
 // A call that hangs is never reported, and callers avoid an instance that fails. Both leave it without figures.
+import { groupBy } from '../../base/group-by.ts';
 import { isCallable, routeMarkOf, socketsOf, specOf, weightIn } from '../../core/state-machine/codecs/view-codec.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { RouteMark } from '../../domain/routing/route-parts.ts';
 import { type CalledService, isWarm } from './called-service.ts';
-import { type Finding, finding, groupBy, medianOf, namesOf, problemLimits } from './finding.ts';
+import { type Finding, finding, medianOf, namesOf, problemLimits } from './finding.ts';
 import { type Place, placeOf, visit } from './placement.ts';
 import { tagsOf } from './roles.ts';
 

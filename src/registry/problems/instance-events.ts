@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { groupBy } from '../../base/group-by.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import {
@@ -14,7 +15,7 @@ import { isCrash, isFromRun } from '../../domain/instances/exit-reason.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { serviceTarget } from '../api/allowed-commands.ts';
 import { stateOf } from '../api/registry/health-tally.ts';
-import { type Finding, groupBy, namesOf, problemLimits } from './finding.ts';
+import { type Finding, namesOf, problemLimits } from './finding.ts';
 import { type Place, placeOf } from './placement.ts';
 
 export interface Loss extends Place {

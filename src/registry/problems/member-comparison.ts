@@ -1,9 +1,10 @@
+import { groupBy } from '../../base/group-by.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import type { RecordedMember } from '../../core/replica/membership/cluster-admin.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { MemberFacts } from '../../gen/peer-queries.ts';
 import type { MemberVitals } from '../../gen/responses.ts';
-import { type Finding, finding, groupBy, medianOf } from './finding.ts';
+import { type Finding, finding, medianOf } from './finding.ts';
 
 export interface Survey {
   readonly members: readonly RecordedMember[];

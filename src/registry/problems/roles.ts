@@ -1,8 +1,8 @@
 // Callers that filter may give the instances of one service different work, such as the writes to a primary.
 import { WireReader } from '../../base/encoding/wire-reader.ts';
+import { groupBy } from '../../base/group-by.ts';
 import { stringIn } from '../../core/state-machine/codecs/host-of.ts';
 import { specOf } from '../../core/state-machine/codecs/view-codec.ts';
-import { groupBy } from './finding.ts';
 
 const [tagsField, metadataField] = [7, 8];
 

@@ -1,5 +1,6 @@
+import { groupBy } from '../../base/group-by.ts';
 import { descriptionOf } from '../../domain/problems/kinds.ts';
-import { type Finding, groupBy, keyOf, namesOf, problemLimits } from './finding.ts';
+import { type Finding, keyOf, namesOf, problemLimits } from './finding.ts';
 
 /** Follows findings from their first sighting until some time after their end. */
 export class Tracker {

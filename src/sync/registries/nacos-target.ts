@@ -1,3 +1,4 @@
+import { groupBy } from '../../base/group-by.ts';
 import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import {
   changeEach,
@@ -77,9 +78,10 @@ export class NacosTarget implements Target {
       (name) =>
         `callers that prefer the cluster ${name} skip the copies while it has instances; give it a zone in \`clusters\``,
     );
+    const renewed = groupBy(this.#renewed, ({ service }) => service);
     return [...services].flatMap(([service, hosts]) =>
       isUnusable(hosts)
-        ? this.#renewed.filter((copy) => copy.service === service)
+        ? (renewed.get(service) ?? [])
         : hosts.filter((host) => this.#isOwn(host)).map((host) => copyOf(service, host)),
     );
   }
@@ -173,13 +175,8 @@ export class NacosTarget implements Target {
       if (this.#api.version === 'v3') await changeEach(copies, beat, reasonOf);
       // Version 1 lists each service alone, so the others can still be renewed.
       else if (error instanceof StatusError && error.status === 500) {
-        await mapConcurrently([...new Set(copies.map(({ service }) => service))], (name) =>
-          this.#changeEach(
-            copies.filter(({ service }) => service === name),
-            signal,
-            renew,
-          ).catch(unlessStatus(500)),
-        );
+        const groups = [...groupBy(copies, ({ service }) => service).values()];
+        await mapConcurrently(groups, (group) => this.#changeEach(group, signal, renew).catch(unlessStatus(500)));
       }
       throw error;
     });

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { groupBy } from '../../base/group-by.ts';
 import { everyService, isEveryService } from '../../domain/instances/host.ts';
 import { durationOf } from '../../base/text/duration.ts';
 import type { DrainScope } from '../../client/traffic/traffic-types.ts';
@@ -11,7 +12,7 @@ import { linkOf, linkTo } from '../data/links.ts';
 import { drainOf, nameOf, type Names, selectorOf, selectorWords, targetOf } from '../data/model.ts';
 import { useMay } from '../data/permissions.ts';
 import { presentMs, type ServiceDrain, useEdges } from '../data/queries.ts';
-import { counted, groupBy, listText, rateText } from '../data/text.ts';
+import { counted, listText, rateText } from '../data/text.ts';
 import { Action, ChangeForm, useFixed } from './action.tsx';
 import { ShortList } from './short-list.tsx';
 import { StatusIcon } from './status.tsx';

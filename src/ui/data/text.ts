@@ -28,13 +28,3 @@ export function healthText({ callable, registered }: HealthCounts): string {
 }
 
 export { listText } from '../../base/text/quantities.ts';
-
-export function groupBy<Item>(items: Iterable<Item>, keyOf: (item: Item) => string): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) {
-    const group = groups.get(keyOf(item)) ?? [];
-    group.push(item);
-    groups.set(keyOf(item), group);
-  }
-  return groups;
-}

@@ -1,6 +1,6 @@
 // Lays out the map in a worker, since a large one takes seconds.
 import { Graph, layout } from '@dagrejs/dagre';
-import { groupBy } from '../../data/text.ts';
+import { groupBy } from '../../../base/group-by.ts';
 import { type Layout, type LayoutRequest, nodeSize, type Point } from './layout-types.ts';
 
 type Shape = Pick<Layout['edges'][number], 'label' | 'path'>;
