@@ -41,7 +41,10 @@ export async function sendSnapshot(
     watch.expect('snapshot stalled', limits.snapshotStallMsMax);
     await stream.write(encodeSnapshotHead(head));
     for (;;) {
-      const piece = await Promise.race([nextPiece(iterator), stream.failed]);
+      const next = nextPiece(iterator);
+      // `failed` keeps the result of every race until the end, so that must not be the piece.
+      await Promise.race([next.then(() => undefined), stream.failed]);
+      const piece = await next;
       if (piece.done === true) break;
       for (let at = 0; at < piece.value.length; at += limits.snapshotChunkBytesMax) {
         await stream.write(encodeSnapshotBody(piece.value.subarray(at, at + limits.snapshotChunkBytesMax)));

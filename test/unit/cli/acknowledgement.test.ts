@@ -1,12 +1,8 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { watchersBehind } from '../../../src/cli/registry/acknowledgement.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
+import { collectGarbage } from '../../kit/support/collect-garbage.ts';
 
 it('waiting for watchers times out, even if no member responds and garbage is collected', async () => {
   const client = {
