@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
 import { GrpcCalls, retryable } from '../../kit/processes/grpc-calls.ts';
 import { canLimitMemory, MemoryGroups } from '../../kit/processes/memory-groups.ts';
 import { launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
@@ -159,5 +160,18 @@ describe.each([
     expect(exits).toEqual([]);
     const peakMib = [...peaks.values()].map((bytes) => Math.round(bytes / mib)).join(', ');
     process.stdout.write(`${name}: full at ${fullMib} MiB of state, ${instances} instances; peaks ${peakMib} MiB\n`);
+  });
+
+  // The first load makes it need a snapshot; of the second, the log has most.
+  const missed = new Set(limits).size === 1 ? ['large keys', 'many keys'] : [];
+  it.each(missed)('lets a voter catch up that was down while %s filled the others', async (name) => {
+    const load = must(loads[name], name)(call, consul);
+    await cluster.kill('c', 'SIGKILL');
+    exits.length = 0;
+    await fill(load);
+    cluster.start('c');
+    await cluster.whole(waitMs);
+    expect(exits).toEqual([]);
+    await load.removeAll();
   });
 });

@@ -3,6 +3,7 @@ import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Entry } from '../../../src/core/raft/types.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { countKept } from '../../kit/support/collect-garbage.ts';
 
 function entry(index: number): Entry {
   return { index, term: 1, hash: '0'.repeat(16), data: new Uint8Array() };
@@ -42,6 +43,20 @@ it('resumes after a snapshot that was already loading when the member was fenced
   await pass(clock);
   expect(applied).toEqual([2]);
   expect(failures).toEqual([]);
+});
+
+it('keeps no applied entry while later ones wait', async () => {
+  const applied: WeakRef<Entry>[] = [];
+  const apply = new ApplyLoop(new RegistryState(), {
+    clock: new ManualClock(),
+    onEntry: (each) => applied.push(new WeakRef(each)),
+    onSlice: () => undefined,
+    onReplaced: () => undefined,
+    mayApply: ({ index }) => index <= 100,
+    onFatal: (error) => expect.unreachable(String(error)),
+  });
+  apply.push(Array.from({ length: 101 }, (_, i) => entry(i + 1)));
+  expect([await countKept(applied), applied.length, apply.backlog]).toEqual([0, 100, 1]);
 });
 
 it('uses longer slices while the event loop is busy', () => {

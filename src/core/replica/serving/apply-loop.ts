@@ -38,7 +38,7 @@ type Item = { readonly kind: 'entry'; readonly entry: Entry } | { readonly kind:
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   #state: Registry;
-  #queue: Item[] = [];
+  #queue: (Item | undefined)[] = [];
   #head = 0;
   #scheduled = false;
   #loading = false;
@@ -70,7 +70,7 @@ export class ApplyLoop {
    * replaced.
    */
   replace(load: () => Promise<Registry>): void {
-    this.#queue = this.#queue.slice(this.#head).filter(({ kind }) => kind === 'replace');
+    this.#queue = this.#queue.slice(this.#head).filter((item) => item?.kind === 'replace');
     this.#head = 0;
     this.#queue.push({ kind: 'replace' });
     this.#loads.push(load);
@@ -85,7 +85,7 @@ export class ApplyLoop {
 
   /** Replaces a lost state by the one that `load` returns. It has all entries up to `index`. */
   restore(index: number, load: () => Promise<Registry>): void {
-    const rest = this.#queue.slice(this.#head).filter((item) => item.kind === 'entry' && item.entry.index > index);
+    const rest = this.#queue.slice(this.#head).filter((item) => item?.kind === 'entry' && item.entry.index > index);
     this.#coveredTo = index;
     this.replace(load);
     this.#queue.push(...rest);
@@ -166,7 +166,8 @@ export class ApplyLoop {
   }
 
   #take(): void {
-    this.#head++;
+    // Entries can be large, and the queue does not empty while the member catches up.
+    this.#queue[this.#head++] = undefined;
     if (this.#head === this.#queue.length) {
       this.#queue = [];
       this.#head = 0;
