@@ -255,6 +255,10 @@ const limits: readonly (readonly [string, string])[] = [
   ['time between two pings of a connection', time(grpcLimits.keepaliveTimeMs)],
   ['answer to a ping, until the connection is cut', time(grpcLimits.keepaliveTimeoutMs)],
   ['connection without a call, until it is closed', time(grpcLimits.connectionIdleMs)],
+  [
+    'HTTP request, until its headers and its body are read',
+    `${time(httpLimits.headersTimeoutMs)}, ${time(httpLimits.requestTimeoutMs)}`,
+  ],
   ['HTTP client that stops reading, until it is disconnected', time(httpLimits.socketTimeoutMs)],
   ['connection without a first HTTP/2 frame', time(grpcLimits.firstFrameTimeoutMs)],
 
