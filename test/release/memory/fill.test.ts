@@ -109,7 +109,7 @@ describe.each([
   const put = async (path: string, body?: object): Promise<void> => {
     const response = await fetch(`${consul}/v1/${path}`, { method: 'PUT', body: JSON.stringify(body) });
     const text = await response.text();
-    if (text !== 'true') throw new Error(`${response.status}: ${text}`);
+    if (response.status !== 200 || text !== 'true') throw new Error(`${response.status}: ${text}`);
   };
   const setStatus = (Status: string, Output: string) =>
     put('catalog/register', {
@@ -162,7 +162,7 @@ describe.each([
     process.stdout.write(`${name}: full at ${fullMib} MiB of state, ${instances} instances; peaks ${peakMib} MiB\n`);
   });
 
-  // The first load makes it need a snapshot; of the second, the log has most.
+  // After the large keys, the voter needs a snapshot. After the many keys, it can replay the log.
   const missed = new Set(limits).size === 1 ? ['large keys', 'many keys'] : [];
   it.each(missed)('lets a voter catch up that was down while %s filled the others', async (name) => {
     const load = must(loads[name], name)(call, consul);
