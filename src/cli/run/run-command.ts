@@ -1,10 +1,10 @@
-import { type AddressInfo, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import type { RollcallClient } from '../../client/client.ts';
 import type { InstanceInput } from '../../client/types.ts';
+import { freePort } from './free-port.ts';
 import type { Check } from './local-check.ts';
 import { parseCheck } from './local-check.ts';
 import type { CliContext, CliIo } from '../context.ts';
@@ -332,19 +332,4 @@ function readinessOf(
   if (first === undefined) return [];
   const { address, port } = first;
   return [...new Set([address, '127.0.0.1', '::1'])].map((host) => ({ kind: 'tcp', host, port }));
-}
-
-/**
- * A port that is free on every address of this host. Another process could take it before it is used, but the system
- * assigns other ports first.
- */
-function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once('error', reject);
-    server.listen(0, () => {
-      const { port } = server.address() as AddressInfo;
-      server.close(() => resolve(port));
-    });
-  });
 }

@@ -1,6 +1,6 @@
-import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { claimPath, tryClaim } from '../../daemon/net/claims.ts';
 import { IdentityError } from '../identity-directory.ts';
 
 const timeoutMs = 2_000;
@@ -8,22 +8,15 @@ const takeOverMs = 250;
 
 /**
  * Keeps the relays of two services from passing callers to one port, where one list would open the other's program.
- * The claim is an abstract socket, so it exists only on Linux, and ends with its process.
  *
  * @param target `namespace/service`.
  * @returns A function that ends the claim.
  * @throws IdentityError
  */
 export async function claimPort(port: number, target: string): Promise<() => void> {
-  const path = `\0rollcall-relay-${port}`;
+  const path = claimPath(`relay-${port}`);
   const server = createServer((socket) => socket.on('error', () => undefined).end(target)).unref();
-  const tryClaim = (): Promise<boolean> =>
-    once(server.listen(path), 'listening').then(
-      () => true,
-      // Other systems have no abstract sockets, and so no claims.
-      ({ code }: NodeJS.ErrnoException) => code !== 'EADDRINUSE',
-    );
-  if (await tryClaim()) return () => void server.close();
+  if (await tryClaim(server, path)) return () => void server.close();
   const owner = await text(connect({ path, signal: AbortSignal.timeout(timeoutMs) })).catch(() => target);
   if (owner !== target) {
     throw new IdentityError(
@@ -32,7 +25,7 @@ export async function claimPort(port: number, target: string): Promise<() => voi
     );
   }
   // Another instance of this service has the claim, and may end first, as in a restart.
-  const takeOver = setInterval(() => server.listening || void tryClaim(), takeOverMs).unref();
+  const takeOver = setInterval(() => server.listening || void tryClaim(server, path), takeOverMs).unref();
   return () => {
     clearInterval(takeOver);
     server.close();

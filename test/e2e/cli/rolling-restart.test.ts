@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
 import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
@@ -38,9 +39,11 @@ afterAll(async () => {
 });
 
 async function start(id: string): Promise<RollcallProcess> {
-  const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}'];
+  // Not --port-env: while twenty programs start, another test could take one of their ports.
+  const PORT = String(await freePortRange(1));
+  const endpoint = ['--endpoint', `main=http://127.0.0.1:${PORT}`];
   const args = ['run', 'web', '--id', id, ...endpoint, '--', process.execPath, '-e', program];
-  const started = new RollcallProcess(args, { ROLLCALL_SERVER: cluster.clientAddresses.join() });
+  const started = new RollcallProcess(args, { PORT, ROLLCALL_SERVER: cluster.clientAddresses.join() });
   running.push(started);
   // It takes over the id if the old process was not deregistered.
   await started.says(/(?:registered|took over) web/);
