@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll } from 'vitest';
+import { afterAll, beforeAll, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../../src/client/client.ts';
 import { Scratch, startDev } from '../../../kit/support/cli/rollcall-process.ts';
 import type { CliResult } from '../../../kit/support/cli/run-cli.ts';
@@ -48,6 +48,11 @@ export class ApplyMember {
 
   async revision(): Promise<number> {
     return (await this.client.listServices()).header.revision;
+  }
+
+  /** For an instance with a check, whose result would otherwise raise the revision during a later test. */
+  removeAfterTest(namespace: string, service: string, id: string): void {
+    onTestFinished(async () => void (await this.client.deregister({ namespace, service, id })));
   }
 
   /** Creates a token, and resolves with the option that uses it. */

@@ -92,6 +92,7 @@ it('lets only an administrator record the TLS policy of a service that has a rul
 it('leaves out of a dump the checks whose headers the caller cannot see', async () => {
   const instance = '{ service: api, id: a, endpoints: [m=http://127.0.0.1:1], check: http }';
   await member.must('apply -f -', `namespace: hidden\ninstances: [${instance}]`);
+  member.removeAfterTest('hidden', 'api', 'a');
   const { stderr, stdout } = await member.must(`dump --namespace hidden ${as.reader}`);
   expect([stdout, stderr]).toEqual([expect.not.stringContaining('api'), expect.stringContaining('hidden/api/a')]);
 });

@@ -118,6 +118,7 @@ it('prints no secret, and overwrites one only on request', async () => {
   await member.must('config set old hunter1 --secret --namespace secret');
   const check = (value: string): string => `, check: { kind: http, headers: [{ name: X-Key, value: ${value} }] }`;
   await member.must('apply -f - --namespace secret', instance('a', check('hunter2')));
+  member.removeAfterTest('secret', 'db', 'a');
   const text = `settings: { old: hunter3, new: { $value: hunter4, $secret: true } }
 instances: [${instance('a', check('hunter5'))}]`;
   const results = [];
