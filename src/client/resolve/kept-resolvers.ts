@@ -5,6 +5,8 @@ import { clientLimits } from '../limits.ts';
 import type { FetchOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
 
+type Waiter = (failure: unknown) => void;
+
 /** An LRU cache of resolvers, keyed by service name or gateway query. */
 export class KeptResolvers {
   readonly #open: (key: string) => ServiceResolver;
@@ -12,6 +14,7 @@ export class KeptResolvers {
   readonly #timeoutMs: number;
   /** Least recently used first. */
   readonly #resolvers = new Map<string, ServiceResolver>();
+  readonly #waiters = new Map<ServiceResolver, Set<Waiter>>();
 
   /** @param timeoutMs How long the first call may wait for the instances. */
   constructor(open: (key: string) => ServiceResolver, clock: Clock, timeoutMs: number) {
@@ -53,19 +56,36 @@ export class KeptResolvers {
 
   #known(resolver: ServiceResolver, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      const timeoutMs = this.#timeoutMs;
-      const late = `the registry did not return the instances of ${resolver.service} within ${timeoutMs} ms`;
-      const timer = this.#clock.setTimer(timeoutMs, () =>
-        reject(new ClientError('DEADLINE_EXCEEDED', 'TIMEOUT', late)),
-      );
-      const abort = (): void => reject(signal?.reason);
-      signal?.addEventListener('abort', abort);
-      if (signal?.aborted === true) abort();
-      const end = (): void => {
+      const waiters = this.#waitersOf(resolver);
+      const end: Waiter = (failure) => {
         timer.cancel();
         signal?.removeEventListener('abort', abort);
+        waiters.delete(end);
+        if (failure === undefined) resolve();
+        else reject(failure);
       };
-      resolver.ready().then(resolve, reject).finally(end);
+      const late = `the registry did not return the instances of ${resolver.service} within ${this.#timeoutMs} ms`;
+      const timer = this.#clock.setTimer(this.#timeoutMs, () =>
+        end(new ClientError('DEADLINE_EXCEEDED', 'TIMEOUT', late)),
+      );
+      const abort = (): void => end(signal?.reason);
+      waiters.add(end);
+      signal?.addEventListener('abort', abort);
+      if (signal?.aborted === true) abort();
     });
+  }
+
+  /** `ready` stays pending throughout an outage, and would keep each call that has awaited it. */
+  #waitersOf(resolver: ServiceResolver): Set<Waiter> {
+    const known = this.#waiters.get(resolver);
+    if (known !== undefined) return known;
+    const waiters = new Set<Waiter>();
+    this.#waiters.set(resolver, waiters);
+    const endAll: Waiter = (failure) => {
+      this.#waiters.delete(resolver);
+      for (const end of waiters) end(failure);
+    };
+    resolver.ready().then(endAll, endAll);
+    return waiters;
   }
 }

@@ -70,7 +70,8 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   slot: number | undefined = undefined;
 
   readonly #backlogBudget: BacklogBudget;
-  #queue: DeltaBatch[] = [];
+  /** The slots before `#first` are empty, since no budget counts a sent batch. */
+  #queue: (DeltaBatch | undefined)[] = [];
   /** The index of the first batch in the queue. */
   #first = 0;
   /** `from` of the first batch. Each later one begins at `to` of the one before. */
@@ -163,7 +164,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
       this.takenTo = batch.to;
       this.#firstFrom = batch.to;
       this.#partsSent = 0;
-      this.#first++;
+      this.#queue[this.#first++] = undefined;
       this.#backlogBudget.giveBack(batch);
       this.#tidy();
     }
@@ -175,7 +176,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
     let at = this.#first;
     let from = this.#firstFrom;
     if (this.#partsSent > 0) from = must(this.#queue[at++], 'begun batch').to;
-    const dropped = this.#queue.splice(at);
+    const dropped = this.#queue.splice(at) as DeltaBatch[];
     let bytes = 0;
     for (const batch of dropped) {
       this.#backlogBudget.giveBack(batch);
@@ -193,7 +194,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   dropAll(): number {
     const begun = this.#partsSent > 0 ? this.#queue[this.#first] : undefined;
     let bytes = begun === undefined ? 0 : restBytes(begun, this.#partsSent);
-    for (const batch of this.#queue.slice(this.#first)) {
+    for (const batch of this.#queue.slice(this.#first) as DeltaBatch[]) {
       this.#backlogBudget.giveBack(batch);
       if (batch !== begun) bytes += batch.bytes;
     }
