@@ -93,13 +93,14 @@ export class LocalState {
     const removed = (kind: PendingChange['kind'], present: ReadonlyMap<string, unknown>): readonly Identified[] =>
       delayed.filter((change) => change.kind === kind && !present.has(keyOf(change)));
     const updated = new Set(delayed.filter(({ kind }) => kind === 'result').map(keyOf));
+    const defined = new Set(delayed.filter(({ kind }) => kind === 'check').map(keyOf));
     const all = [...this.checks.values()];
     // Without scoped ids, the last entry for an id wins. A check whose service is unknown could match another team's.
     const pending = all.filter(({ isAccepted, service }) => isAccepted !== true && service !== '');
     const Checks = [...pending, ...all.filter(({ isAccepted }) => isAccepted)].map((check) => {
       // An expired TTL is the agent's own finding.
-      const isDelayed = updated.has(keyOf(check)) && (check.update?.expiresMs ?? 0) > this.#clock.wallMs();
-      const result = isDelayed ? undefined : this.running(check)?.result;
+      const isUpdated = updated.has(keyOf(check)) && (check.update?.expiresMs ?? 0) > this.#clock.wallMs();
+      const result = isUpdated || defined.has(keyOf(check)) ? undefined : this.running(check)?.result;
       return { ID: check.id, Service: check.service, ...(result && { Status: result.status, Output: result.output }) };
     });
     const services = [...removed('service', this.services), ...this.services.values()];

@@ -117,6 +117,29 @@ describe('an agent', () => {
     expect(await atMembers()).toEqual(changed);
   });
 
+  it('commits the status of a redefined check only once the members no longer limit its token', async () => {
+    agent.failAll('refusing');
+    await agent.put('agent/service/deregister/web', undefined, 'web');
+    await agent.put(register, { ...web, Check: { ...web.Check, Status: 'passing' } }, 'web');
+    agent.limitedToken = 'web';
+    await reconnect();
+    expect(await atMembers()).toEqual(unchanged);
+    agent.limitedToken = undefined;
+    await cluster.run(12_000);
+    expect(await atMembers()).toEqual(['web/web:1 alive=passing']);
+  });
+
+  it('reports an expired TTL while the members limit its token', async () => {
+    await agent.put(register, { ...web, Check: { ...web.Check, TTL: '1m' } }, 'web');
+    agent.failAll('refusing');
+    await agent.put('agent/check/pass/alive', undefined, 'web');
+    agent.limitedToken = 'web';
+    await reconnect();
+    expect(await atMembers()).toEqual(unchanged);
+    await cluster.run(70_000);
+    expect(await atMembers()).toEqual(['web/web:1 alive=critical']);
+  });
+
   const fatal = { Name: 'fatal', ServiceID: 'web', TTL: '100h', DeregisterCriticalServiceAfter: '1m' };
 
   it.for<readonly [string, Request]>([
