@@ -6,7 +6,6 @@ import type { Replica } from '../../core/replica/types.ts';
 import { policiesOf, policyOf, policyTableName, trustName } from '../../core/state-machine/tables/policy-table.ts';
 import { identityLimits } from '../../domain/limits/identity-limits.ts';
 import { renewalMs } from '../../domain/security/certificate-age.ts';
-import { callerText } from '../../domain/security/spiffe-id.ts';
 import { serviceTarget } from '../api/allowed-commands.ts';
 import type { IdentityApi } from '../api/identity/identity-api.ts';
 import { someOf, relayedInstances } from '../api/identity/relayed-instances.ts';
@@ -54,13 +53,13 @@ export function* ownIdentityFindings(replica: Replica, identity: IdentityApi, no
   const rejections = [...identity.sightings.recent(rejectedMs)].flatMap(({ seen, target }) => {
     const rule = policyOf(table, 'callers', namesOf(target))?.policy;
     if (rule?.mode !== 'enforce') return [];
-    const names = seen
-      .filter(({ name, rejected }) => rejected && !rule.callers.includes(name))
-      .map(({ name, proof }) =>
-        proof === 'identity'
-          ? `${shortName(callerText(name, rule))} (not on the list)`
-          : `${name} (${proof.replace('_', ' ')})`,
-      );
+    const unlisted = seen.filter(({ name, rejected }) => rejected && !rule.callers.includes(name));
+    const names = unlisted
+      .filter(({ proof }) => proof !== 'identity')
+      .map(({ name, proof }) => `${name} (${proof.replace('_', ' ')})`);
+    // Every reader of the target gets this text, so it names no other service.
+    const services = unlisted.length - names.length;
+    if (services > 0) names.unshift(`${counted(services, 'service')} (not on the list)`);
     return names.length === 0
       ? []
       : finding('callers-rejected', { target, title: `${shortName(target)} rejects callers`, evidence: someOf(names) });

@@ -167,7 +167,7 @@ it('rejects other callers, says why, and still passes the checks of the members'
   });
   await trace.says('rollcall callers pay --allow');
   await vi.waitFor(
-    async () => expect((await cluster.attempt('problems')).stdout).toMatch(/spy \(not on the list\)/),
+    async () => expect((await cluster.attempt('problems')).stdout).toMatch(/1 service \(not on the list\)/),
     waiting,
   );
   expect(await cluster.admin('map', 'pay')).toMatch(/spy +pay .* rejected/);
