@@ -64,6 +64,7 @@ export class Gateway {
   readonly #files: { close(): void }[] = [];
   #server: GatewayServer | undefined;
   #http: HttpServer | undefined;
+  #lacksCertificate = (): boolean => false;
   #spans: SpanExport | undefined;
 
   constructor(options: GatewayOptions) {
@@ -86,13 +87,14 @@ export class Gateway {
     });
   }
 
-  /** Call it before `start`. Resolves once the gateway has the certificate that it obtains itself, or on the signal. */
+  /** Call it before `start`. Resolves once the gateway has its own certificate or is denied one, or on the signal. */
   async obtainIdentity(signal: AbortSignal): Promise<void> {
     const { clock, config, onWarning } = this.#options;
     const keeper = keeperOf(config, this.#client, clock, (message) => onWarning?.(message, undefined));
     if (keeper === undefined) return;
     this.#files.push({ close: () => keeper.stop() });
     signal.addEventListener('abort', () => keeper.stop());
+    this.#lacksCertificate = () => keeper.files.current === undefined;
     await keeper.start();
   }
 
@@ -134,7 +136,7 @@ export class Gateway {
     await this.#known([...resolvers.values()]);
     const port = await this.#listen(gateway, pseudonym);
     if (config.metrics === '') return { port, metricsPort: undefined };
-    const routes = operatingRoutes({ metrics, health: () => healthOf(services) });
+    const routes = operatingRoutes({ metrics, health: () => healthOf(services, this.#lacksCertificate()) });
     this.#http = new HttpServer({ quotas: new Quotas(), routes, clock, onError: onFault });
     return { port, metricsPort: await this.#http.start(config.metrics.host, config.metrics.port) };
   }
@@ -243,10 +245,14 @@ export class Gateway {
 }
 
 /** A gateway is healthy once all services have loaded. After that it can serve from its cache. */
-function healthOf(services: ReadonlyMap<string, ServedService>): {
+function healthOf(
+  services: ReadonlyMap<string, ServedService>,
+  lacksCertificate: boolean,
+): {
   readonly serving: boolean;
   readonly message: string;
 } {
+  if (lacksCertificate) return { serving: false, message: 'the gateway has no certificate yet; its log says why' };
   const unknown = [...services.values()].find(({ resolver }) => resolver.ageMs === undefined);
   if (unknown === undefined) return { serving: true, message: 'serving' };
   return { serving: false, message: `the registry has not yet returned the instances of ${unknown.name}` };

@@ -28,6 +28,8 @@ export function keeperOf(
     name: { namespace, service },
     program,
     directory,
+    // With `helm --wait`, the chart sets the gateway's role only once the gateway is ready.
+    mayStartDenied: true,
     notice: () => undefined,
     warn,
   });

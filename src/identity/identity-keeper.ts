@@ -27,6 +27,8 @@ export interface KeeperOptions {
   readonly foreignPaths?: IdentityPaths | undefined;
   /** Only for a relay, which also needs a rule. */
   readonly relayReport?: (() => RelayReport) | undefined;
+  /** `start` resolves without files if the permission is missing, and the keeper gets them later. */
+  readonly mayStartDenied?: boolean;
   readonly notice: (message: string) => void;
   readonly warn: (message: string) => void;
 }
@@ -57,7 +59,8 @@ export class IdentityKeeper {
   /** Why a due renewal has failed. */
   #failure = '';
   #renewedMs = Number.NEGATIVE_INFINITY;
-  #trouble: { readonly sinceMs: number; warnedMs: number } | undefined;
+  #hasStarted = false;
+  #trouble: { readonly sinceMs: number; warnedMs: number; lasting?: string | undefined } | undefined;
 
   constructor(options: KeeperOptions) {
     const { clock, directory, foreignPaths, name, warn } = options;
@@ -83,7 +86,7 @@ export class IdentityKeeper {
    * @throws IdentityError or ClientError if it has no files, and cannot get them by waiting.
    */
   async start(): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, mayStartDenied } = this.#options;
     const { signal } = this.#stopped;
     this.#held = await this.#directory.open();
     this.#saved = JSON.stringify(this.#held);
@@ -93,9 +96,11 @@ export class IdentityKeeper {
       const lack = this.#lack();
       if (lack === undefined || signal.aborted) break;
       const error = typeof result === 'number' ? lack : result;
+      if (mayStartDenied && error instanceof ClientError && error.reason === 'PERMISSION_DENIED') break;
       if (!(error instanceof ClientError && isPassing(error))) throw error;
       await pause(clock, retryMs, signal);
     }
+    this.#hasStarted = true;
     void this.#keep();
   }
 
@@ -161,8 +166,11 @@ export class IdentityKeeper {
     const set = this.files.current;
     const mayPass = error instanceof ClientError && isPassing(error);
     // Without files, `start` throws a lasting error.
-    if (set === undefined ? !mayPass : mayPass && nowMs - trouble.sinceMs < quietMs) return;
-    if (nowMs - trouble.warnedMs < remindMs) return;
+    if (set === undefined ? !mayPass && !this.#hasStarted : mayPass && nowMs - trouble.sinceMs < quietMs) return;
+    // Each lasting cause needs another step from the operator.
+    const lasting = error instanceof ClientError && !mayPass ? error.reason : trouble.lasting;
+    if (lasting === trouble.lasting && nowMs - trouble.warnedMs < remindMs) return;
+    trouble.lasting = lasting;
     trouble.warnedMs = nowMs;
     const leftMs = (set?.expiresMs ?? 0) - clock.wallMs();
     const state =
