@@ -326,7 +326,7 @@ export const checkArguments = {
   configValues: byKey(configValue, 'values'),
   checkConfig: objectOf({ namespace: text, signal }),
   viewConfig: objectOf(
-    { namespace: text, prefix: text, instance: text, parse: callback, onFailed: callback, signal },
+    { namespace: text, prefix: text, instance: text, parse: callback, onDenied: callback, onFailed: callback, signal },
     'parse',
   ),
   putConfig: objectOf({
@@ -346,7 +346,14 @@ export const checkArguments = {
     otherwise: listOf(configOperation),
   }),
   rollbackConfig: objectOf({ ...configChange, ifVersion: whole, toVersion: whole }),
-  watchConfig: objectOf({ namespace: text, prefix: text, allowStale: flag, onInterrupted: callback, signal }),
+  watchConfig: objectOf({
+    namespace: text,
+    prefix: text,
+    allowStale: flag,
+    onDenied: callback,
+    onInterrupted: callback,
+    signal,
+  }),
   lock: objectOf({ namespace: text, ttlMs: whole, waitMs: whole, reason: text, signal }),
   drain: objectOf({ namespace: text, selector, reason: text, ttlMs: whole, signal }, 'selector'),
   setPolicy: objectOf({

@@ -70,6 +70,7 @@ export class RunConfig {
   /** The settings that were tried last, even if they failed. */
   #tried: Settings = new Map();
   #wake: (() => void) | undefined;
+  #command: Configured | undefined;
 
   /** Waits indefinitely for the initial settings. @throws CliError if they are unusable. */
   static async open(plan: ConfigPlan, context: CliContext, client: RollcallClient): Promise<RunConfig> {
@@ -102,7 +103,12 @@ export class RunConfig {
     this.#client = client;
     this.#namespace = namespace;
     const { signal } = this.#closed;
-    this.#changes = client.config.watch({ namespace, prefix: plan.prefix, allowStale: true, signal, onInterrupted });
+    const onDenied = (error: ClientError): void => {
+      if (this.#command === undefined) throw error;
+      this.#command.report(`it keeps its settings until it may read them again: ${failureSummary(error)}`);
+    };
+    const { prefix } = plan;
+    this.#changes = client.config.watch({ namespace, prefix, allowStale: true, signal, onDenied, onInterrupted });
   }
 
   /** The environment variables to start the command with. */
@@ -112,6 +118,7 @@ export class RunConfig {
 
   /** Notifies the command of changes until it has ended. */
   async follow(command: Configured): Promise<void> {
+    this.#command = command;
     command.ended.addEventListener('abort', () => this.close());
     if (command.ended.aborted) this.close();
     await Promise.all([this.#readAll(command), this.#notifyAll(command)]);

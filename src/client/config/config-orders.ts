@@ -195,18 +195,28 @@ export class ConfigOrders {
       cause: () => cause,
       fail: (error) => late.abort(error),
     });
+    let isOpen = false;
+    const onDenied = (error: ClientError): void => {
+      if (isOpen && options.onDenied) return options.onDenied(error);
+      // Released programs open a new view in `onFailed`.
+      if (!isOpen || options.onFailed) throw error;
+      this.#defaults?.warn(`keeping the last settings under "${prefix}": ${error.message}`);
+    };
     const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void) =>
       this.#watchFromStale(options, {
         signal: AbortSignal.any([closed, late.signal, ...(signal ? [signal] : [])]),
+        onDenied,
         onHeard,
         onInterrupted: (error) => (cause = error),
       });
     try {
-      return await ConfigView.open(
+      const view = await ConfigView.open(
         follow,
         this.#clock,
         instance === options.instance ? options : { ...options, instance },
       );
+      isOpen = true;
+      return view;
     } catch (error) {
       throw late.signal.reason ?? error;
     } finally {

@@ -137,6 +137,11 @@ export interface WatchConfigOptions extends CallOptions {
   readonly allowStale?: boolean | undefined;
   /** Called when the connection breaks; the watch resumes on another member. */
   readonly onInterrupted?: ((error: ClientError) => void) | undefined;
+  /**
+   * Called once when the members begin to deny the token or permission. Unless it throws, the watch tries again every
+   * 10 s. Default: the watch fails.
+   */
+  readonly onDenied?: ((error: ClientError) => void) | undefined;
 }
 
 export interface ViewConfigOptions<T> extends CallOptions {
@@ -150,6 +155,11 @@ export interface ViewConfigOptions<T> extends CallOptions {
   readonly parse: (values: Readonly<Record<string, string>>) => T;
   /** Called if `parse` throws after a change, or the watch fails permanently. The last values are kept. */
   readonly onFailed?: ((error: Error) => void) | undefined;
+  /**
+   * Called once when the members begin to deny an open view, which then tries again every 10 s. Default: a warning; but
+   * a view with `onFailed` calls that instead, and ends.
+   */
+  readonly onDenied?: ((error: ClientError) => void) | undefined;
 }
 
 /** One step of a watch: first the initial keys, then each change. */

@@ -5,6 +5,7 @@ import { ClientError } from '../client-error.ts';
 import type { ConfigChange, ConfigEntry, WatchConfigOptions } from '../config/config-types.ts';
 import { fromHeader } from '../convert.ts';
 import { clientLimits } from '../limits.ts';
+import { pause } from '../connection/backoff.ts';
 import { type MethodName, methods } from '../connection/methods.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
 import type { WatchStreamOptions } from './watch-stream.ts';
@@ -37,7 +38,7 @@ export interface WatchedTable<Entry extends TableEntry> {
 }
 
 /** @internal */
-export interface FollowOptions extends Pick<WatchConfigOptions, 'onInterrupted' | 'signal'> {
+export interface FollowOptions extends Pick<WatchConfigOptions, 'onDenied' | 'onInterrupted' | 'signal'> {
   /** Receives the age of each response, even if nothing changed. */
   readonly onHeard?: (ageMs: number) => void;
 }
@@ -55,6 +56,8 @@ interface Watch<Entry extends TableEntry> extends FollowOptions {
   readonly entries: Map<string, Entry>;
   revision: number;
   clusterId: string;
+  /** `onDenied` was called since the last response. */
+  isDenied?: boolean;
 }
 
 /**
@@ -103,8 +106,8 @@ export class TableWatches {
 
   /** Yields changes, reopening the stream after each failure. */
   async *#follow<Entry extends TableEntry>(watch: Watch<Entry>): AsyncGenerator<TableChange<Entry>, void> {
-    const { failFast, pool } = this.#options;
-    const { ended, onInterrupted } = watch;
+    const { clock, failFast, pool } = this.#options;
+    const { ended, onDenied, onInterrupted } = watch;
     const useless = new UselessAddresses(pool.size, failFast);
     const stream = new TableStream(this.#options, watch);
     while (!ended.aborted) {
@@ -113,6 +116,13 @@ export class TableWatches {
         yield* this.#read(watch, stream);
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
+        if (onDenied !== undefined && (error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED')) {
+          if (!watch.isDenied) onDenied(error);
+          watch.isDenied = true;
+          await pause(clock, clientLimits.resolverRetryMs, ended);
+          if (!ended.aborted) stream.retry(error);
+          continue;
+        }
         if (watch.revision > revision) useless.clear();
         useless.add(error, stream.address);
         if (useless.areAll || !(error.retryable || error.isForeign)) throw useless.explain(error);
@@ -144,6 +154,7 @@ export class TableWatches {
       parts = [];
       watch.revision = toRevision;
       watch.clusterId = header?.clusterId ?? '';
+      watch.isDenied = false;
       watch.onHeard?.(fromHeader(header).ageMs);
       if (changed.length === 0 && !isFirst) continue;
       yield { header: fromHeader(header), revision: toRevision, isReset, entries: watch.entries, changed };
