@@ -72,7 +72,7 @@ export class RelayConnections {
   /** The callers with an open connection. One of HTTP or gRPC without an identity counts only while it is used. */
   *peers(): Generator<Peer> {
     for (const [socket, peer] of this.#open) {
-      if (peer.proof === 'identity' || !this.#isIdle(socket)) yield peer;
+      if (this.#counts(socket, peer)) yield peer;
     }
   }
 
@@ -127,7 +127,7 @@ export class RelayConnections {
     for (const [socket, peer] of this.#open) {
       const isAdmitted = admits(present, peer);
       if (isAdmitted && (peer.root === undefined || rootIds.includes(peer.root))) continue;
-      if (!isAdmitted) onCaller(peer, true);
+      if (!isAdmitted && this.#counts(socket, peer)) onCaller(peer, true);
       this.#open.delete(socket);
       socket.destroy();
     }
@@ -135,6 +135,10 @@ export class RelayConnections {
 
   closeAll(): void {
     for (const socket of [...this.#waiting, ...this.#open.keys()]) socket.destroy();
+  }
+
+  #counts(socket: Socket, { proof }: Peer): boolean {
+    return proof === 'identity' || !this.#isIdle(socket);
   }
 
   /** A caller that has changed to TLS may leave its former connections in a pool for good. */

@@ -290,7 +290,12 @@ it.each([
   ['http', 0],
   ['postgres', 1],
 ])('counts an idle plaintext connection of %s as %i callers', async (protocol, count) => {
-  const { plain, relay } = await startRelay('report', { protocol });
-  await exchange(plain());
+  const { plain, relay, state } = await startRelay('report', { protocol });
+  const socket = plain();
+  await exchange(socket);
   expect([1, 2].map(() => [...relay.connections.peers()].length)).toEqual([1, count]);
+  state.rule.mode = 'enforce';
+  relay.connections.review();
+  await once(socket, 'close');
+  expect(state.seen.filter((each) => each.endsWith('rejected'))).toHaveLength(count);
 });
