@@ -358,7 +358,7 @@ function nextStep(
 ): string {
   const { namespace, service } = namesOf(target);
   const values: Readonly<Record<string, string>> = {
-    SERVICE: namespace === 'default' ? service : `${service} --namespace ${namespace}`,
+    ...(target !== '' && { SERVICE: namespace === 'default' ? service : `${service} --namespace ${namespace}` }),
     ID: quoteIfNeeded(instance),
     VERSION: quoteIfNeeded(version),
     MEMBER: quoteIfNeeded(member),

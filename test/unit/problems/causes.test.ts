@@ -90,3 +90,8 @@ it('finds a watcher only while its acknowledgements stand still', () => {
   });
   expect(found).toEqual([0, 0, 1, 0]);
 });
+
+it('keeps the placeholder for a service in the next step of a problem without one', () => {
+  const roots = finding('rule-restored', { name: 'roots', title: 'restored', evidence: '' });
+  expect(problemsOf([roots])).toMatchObject([{ next: expect.stringContaining('callers SERVICE --mode') }]);
+});
