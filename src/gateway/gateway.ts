@@ -76,7 +76,7 @@ export class Gateway {
       namespace: 'default',
       servers,
       preferredServers,
-      serviceName: 'gateway',
+      serviceName: options.config.identity.service || 'gateway',
       identity: identity.certificate,
       identityKey: identity.key,
       identityRoots: identity.roots,

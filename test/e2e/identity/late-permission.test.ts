@@ -12,22 +12,26 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 it('a gateway starts before its role and the root exist, as under `helm install --wait`', async () => {
-  const { ROLLCALL_CA: ca, ROLLCALL_TOKEN_FILE: tokenFile } = await cluster.environmentOf('gateway', 'read');
+  const { ROLLCALL_CA: ca, ROLLCALL_TOKEN_FILE: tokenFile } = await cluster.environmentOf('edge', 'read');
   const [listen, metrics] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const file = cluster.scratch.file('gateway.yaml');
   const registry = { servers: cluster.servers, ca, tokenFile };
-  const identity = { service: 'gateway', directory: cluster.scratch.file('identity') };
+  const identity = { service: 'edge', directory: cluster.scratch.file('identity') };
   writeFileSync(file, JSON.stringify({ anonymous: true, listen, metrics, registry, identity, services: { web: {} } }));
   const statusOf = async (path: string) => (await fetch(`http://${metrics}/${path}`)).status;
 
   const gateway = cluster.spawn(['gateway', '--config', file], {});
   await gateway.says('no right to identify');
   await expect.poll(() => statusOf('livez'), waiting).toBe(200);
-  await cluster.environmentOf('gateway', 'identify');
+  await cluster.environmentOf('edge', 'identify');
   await gateway.says('has no root');
   expect(await statusOf('healthz')).toBe(503);
   await cluster.addRoot();
   await expect.poll(() => statusOf('healthz'), waiting).toBe(200);
+  // Relays report it under that name, so any other would put it on the map twice.
+  await cluster.admin('register', 'web', '--persistent', '--endpoint', `main=http://${metrics}`);
+  const mapAfterCall = () => fetch(`http://${listen}/web/livez`, { method: 'HEAD' }).then(() => cluster.admin('map'));
+  await expect.poll(mapAfterCall, waiting).toMatch(/^edge +web /m);
 });
 
 it('views and `run --with-config` follow their settings again when their role returns', async () => {

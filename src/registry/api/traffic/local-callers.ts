@@ -171,12 +171,13 @@ export class LocalCallers {
     return names;
   }
 
-  /** A claimed service name is trusted only if the caller may register that service. */
+  /** A claimed service name is trusted only if the caller may register that service, or have its identity. */
   #believed(identity: string, name: string): string {
-    return name !== '' && this.#may({ actor: identity }, 'register', name) ? name : '';
+    const who = { actor: identity };
+    return name !== '' && (this.#may(who, 'register', name) || this.#may(who, 'identify', name)) ? name : '';
   }
 
-  #may(who: Grantee, verb: 'read' | 'register', target: string): boolean {
+  #may(who: Grantee, verb: 'identify' | 'read' | 'register', target: string): boolean {
     const { access } = this.#options;
     return access.enforcement !== 'on' || access.may(who, verb, target);
   }
