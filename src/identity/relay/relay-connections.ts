@@ -56,6 +56,8 @@ export class RelayConnections {
   readonly #waiting = new Set<Socket>();
   readonly #open = new Map<Socket, Peer>();
   readonly #bytes = new WeakMap<Socket, number>();
+  /** Those that `peers` has last left out. */
+  readonly #unused = new WeakSet<Socket>();
 
   constructor(options: ConnectionOptions) {
     const { protocol, relays } = options;
@@ -72,7 +74,9 @@ export class RelayConnections {
   /** The callers with an open connection. One of HTTP or gRPC without an identity counts only while it is used. */
   *peers(): Generator<Peer> {
     for (const [socket, peer] of this.#open) {
-      if (this.#counts(socket, peer)) yield peer;
+      this.#unused.delete(socket);
+      if (peer.proof === 'identity' || !this.#isIdle(socket)) yield peer;
+      else this.#unused.add(socket);
     }
   }
 
@@ -127,7 +131,8 @@ export class RelayConnections {
     for (const [socket, peer] of this.#open) {
       const isAdmitted = admits(present, peer);
       if (isAdmitted && (peer.root === undefined || rootIds.includes(peer.root))) continue;
-      if (!isAdmitted && this.#counts(socket, peer)) onCaller(peer, true);
+      // `peers` has run only a moment ago, so the bytes since then say too little.
+      if (!isAdmitted && !(this.#unused.has(socket) && this.#isIdle(socket))) onCaller(peer, true);
       this.#open.delete(socket);
       socket.destroy();
     }
@@ -135,10 +140,6 @@ export class RelayConnections {
 
   closeAll(): void {
     for (const socket of [...this.#waiting, ...this.#open.keys()]) socket.destroy();
-  }
-
-  #counts(socket: Socket, { proof }: Peer): boolean {
-    return proof === 'identity' || !this.#isIdle(socket);
   }
 
   /** A caller that has changed to TLS may leave its former connections in a pool for good. */

@@ -299,3 +299,12 @@ it.each([
   await once(socket, 'close');
   expect(state.seen.filter((each) => each.endsWith('rejected'))).toHaveLength(count);
 });
+
+it('reports a plaintext caller that was active in the round in which the rule closes its connection', async () => {
+  const { plain, relay, state } = await startRelay('report');
+  await exchange(plain());
+  expect([...relay.connections.peers()]).toHaveLength(1);
+  state.rule.mode = 'enforce';
+  relay.connections.review();
+  expect(state.seen).toContain('plaintext rejected');
+});
