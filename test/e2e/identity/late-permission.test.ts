@@ -29,7 +29,7 @@ it('a gateway starts before its role and the root exist, as under `helm install 
   await cluster.addRoot();
   await expect.poll(() => statusOf('healthz'), waiting).toBe(200);
   // Relays report it under that name, so any other would put it on the map twice.
-  await cluster.admin('register', 'web', '--persistent', '--endpoint', `main=http://${metrics}`);
+  await cluster.admin('register', 'web', '--id', 'one', '--persistent', '--endpoint', `main=http://${metrics}`);
   const mapAfterCall = () => fetch(`http://${listen}/web/livez`, { method: 'HEAD' }).then(() => cluster.admin('map'));
   await expect.poll(mapAfterCall, waiting).toMatch(/^edge +web /m);
 });
