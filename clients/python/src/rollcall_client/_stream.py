@@ -130,7 +130,7 @@ class Stream(Generic[Request, Response]):
                 )
             else:
                 self.completed = isinstance(error, _EndedError)
-                hint = "" if self.heard else "; check the port and the TLS options"
+                hint = "" if self.heard else "; unless it has stopped, check the port and the TLS options"
                 self.failure = self.error(f"ended the call: {error}{hint}")
         self._changed.set()
 
