@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { readChanges } from '../../../src/registry/api/registry/changes-page.ts';
+import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import type { ChangeEvent } from '../../../src/core/state-machine/types.ts';
 import { RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
 import { responseOf } from '../../kit/support/api/methods.ts';
@@ -26,7 +27,7 @@ function registerTogether(driver: RegistryDriver, name: string, count: number, b
 }
 
 /** All pages, for a client that hands `next_before_revision` back. */
-async function pagesOf({ state }: RegistryDriver, id = ''): Promise<string[][]> {
+async function pagesOf({ state }: { readonly state: Registry }, id = ''): Promise<string[][]> {
   const pages: string[][] = [];
   for (let beforeRevision = 0; ; ) {
     const page = readChanges(state, { ...query, id, beforeRevision }, () => true);
@@ -57,6 +58,26 @@ describe('a page of changes', () => {
     expect(pages.length).toBeGreaterThan(3);
     expect(pages.flat()).toEqual([...ids('new', 2), ...ids('large', 250), ...ids('old', 2)]);
     expect(await pagesOf(driver, 'large-7')).toEqual([['large-7']]);
+  });
+
+  it.each([2027, 2100])('is complete in a cluster that was restored in %i', async (year) => {
+    const driver = new RegistryDriver();
+    registerTogether(driver, 'old', 2, 10);
+    registerTogether(driver, 'large', 1_000, 4_400);
+    const first = (Date.UTC(year) / 1_000) * 2 ** 20;
+    const state = {
+      restored: { revision: first },
+      position: { revision: first + driver.revision },
+      latestChanges: (namespace: string, service: string, before: number) =>
+        Array.from(driver.state.latestChanges(namespace, service, before - first), (event) => ({
+          ...event,
+          revision: first + event.revision,
+        })),
+    } as unknown as Registry;
+    const pages = await pagesOf({ state });
+    expect([pages.length, pages.flat()]).toEqual([2, [...ids('large', 1_000), ...ids('old', 2)]]);
+    const before = (beforeRevision: number) => readChanges(state, { ...query, beforeRevision }, () => true).changes;
+    expect([5, first, first + 2].map(before).map(idsOf)).toEqual([[], [], ids('old', 2)]);
   });
 
   it('has whole revisions if they fit', async () => {

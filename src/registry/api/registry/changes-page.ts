@@ -9,11 +9,13 @@ const fullPageBytes = apiLimits.pageBytesMax / 2;
 const changesBytesMax = apiLimits.pageBytesMax - 4 * 1024;
 /** Overhead per change: numbers and length prefixes. */
 const changeHeadBytesMax = 96;
+
 /**
  * If one revision spans several pages, `next_before_revision` is the revision plus this unit times the number of its
- * changes already returned. Clients treat it as opaque, and no cluster ever has this many revisions.
+ * changes already returned. Clients treat it as opaque, and no cluster ever makes this many revisions. Those of a
+ * restored cluster begin near 2^51, so only a smaller unit keeps the sum exact.
  */
-const placeUnit = 2 ** 43;
+const placeUnitOf = ({ restored }: Registry): number => (restored === undefined ? 2 ** 43 : 2 ** 41);
 
 /** The last changes of a service or namespace, the latest first. Examines a bounded number of changes. */
 export function readChanges(
@@ -22,7 +24,7 @@ export function readChanges(
   isVisible: (name: ServiceName) => boolean,
 ): Pick<ListChangesResponse, 'changes' | 'nextBeforeRevision'> {
   const countMax = pageSize === 0 ? apiLimits.listPageSizeMax : pageSize;
-  const start = startOf(beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);
+  const start = startOf(state, beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);
   const changes: ChangeEvent[] = [];
   let bytes = 0;
   let looked = 0;
@@ -46,7 +48,7 @@ export function readChanges(
     bytes += bytesOf(event);
     if (bytes > changesBytesMax) {
       if (whole.count > 0) return { changes: changes.slice(0, whole.count), nextBeforeRevision: whole.revision };
-      return { changes, nextBeforeRevision: (place - 1) * placeUnit + revision };
+      return { changes, nextBeforeRevision: (place - 1) * placeUnitOf(state) + revision };
     }
     changes.push(event);
   }
@@ -54,10 +56,11 @@ export function readChanges(
 }
 
 /** Decodes the cursor: read the revisions below `before`, and skip `place` changes of the newest one. */
-function startOf(beforeRevision: number): { readonly before: number; readonly place: number } {
-  const revision = beforeRevision % placeUnit;
-  if (beforeRevision < placeUnit || revision === 0) return { before: beforeRevision, place: 0 };
-  return { before: revision + 1, place: (beforeRevision - revision) / placeUnit };
+function startOf(state: Registry, beforeRevision: number): { readonly before: number; readonly place: number } {
+  const [first, unit] = [state.restored?.revision ?? 0, placeUnitOf(state)];
+  const place = Math.floor((beforeRevision - first) / unit);
+  const revision = beforeRevision - place * unit;
+  return place < 1 || revision === first ? { before: beforeRevision, place: 0 } : { before: revision + 1, place };
 }
 
 /** An upper bound on a change's size in a response. */
