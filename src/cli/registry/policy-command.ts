@@ -158,7 +158,7 @@ async function ruleRows(
       changedByText(each, nowMs),
     ]);
   } catch (error) {
-    if (error instanceof ClientError && (error.code === 'UNIMPLEMENTED' || error.reason === 'INVALID_FIELD')) return [];
+    if (error instanceof ClientError && error.code === 'UNIMPLEMENTED') return [];
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 // Upgrades the members of each release to this build, one by one, while the release's own client uses them.
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -66,7 +66,7 @@ async function start(release: Release) {
   };
   cluster.startAll();
   await reach(level);
-  return { cluster, client, command, former, level, reach, restart };
+  return { cluster, client, command, directory, former, level, reach, restart };
 }
 
 /** Registers instances until it is stopped. */
@@ -94,6 +94,17 @@ function startWriter(client: RollcallClient) {
   return { failures: state.failures, progress, stop };
 }
 
+/** This build's commands must work at an upgraded member, before the level has risen. */
+async function expectNewCommands(server: string, file: string, reads: readonly string[]): Promise<void> {
+  const run = (line: string) => runCommand(['--server', server, '--timeout', '2m', ...line.split(' ')], waitMs);
+  for (const line of [...reads, 'namespaces', 'services -A', 'policy bulk', 'callers', 'roots', 'hosts'])
+    await run(line);
+  expect(await run('dump')).toContain('load-0');
+  writeFileSync(file, 'instances: [{ service: mixed, id: a, endpoints: ["main=http://127.0.0.1:1"] }]');
+  await expect(run(`apply -f ${file} --source git`)).rejects.toThrow('source: needs feature level 10');
+  await run(`apply -f ${file}`);
+}
+
 /** Omits what depends on the member or the moment. */
 function stable(json: string): unknown {
   return JSON.parse(json, (key, value: unknown) =>
@@ -105,7 +116,7 @@ it.each(releases)(
   'a loaded cluster of $name is upgraded member by member',
   { timeout: 10 * waitMs },
   async (release) => {
-    const { client, cluster, command, former, level, reach, restart } = await start(release);
+    const { client, cluster, command, directory, former, level, reach, restart } = await start(release);
     const { leaseId } = await client.grantLease(lasting);
     for (let from = 0; from < bulkSize; from += 100) {
       const instances = Array.from({ length: 100 }, (_, n) => instanceOf('bulk', from + n));
@@ -150,6 +161,7 @@ it.each(releases)(
     }
     expect(await read()).toMatchObject(before);
     await consul?.expectKept();
+    await expectNewCommands(cluster.clientAddresses[0] ?? '', join(directory, 'apply.yaml'), reads);
     await reach(level);
     await restart('c', 'SIGTERM', launcher);
     await reach(supportedLevels.max);

@@ -107,6 +107,8 @@ export class IdentityApi {
     return this.#run('read', 'GetTrust', trustName, caller, async () => {
       const { access, replica } = this.#options;
       const header = readHeader(replica, 'linearizable');
+      if (!this.#isAvailable)
+        return { header, trust: undefined, revision: 0, uses: [], programs: 0, silentMembers: [] };
       const record = policyOf(this.#table, 'trust', trustName);
       const { programs, silentMembers, uses } = await this.programs.rootUses(record?.policy.roots ?? []);
       const visible = (names: readonly string[]): string[] =>
@@ -149,7 +151,7 @@ export class IdentityApi {
     return this.#run('read', 'GetCallers', name, caller, async () => {
       const { access, replica, view } = this.#options;
       const header = readHeader(replica, 'linearizable');
-      if (name.service === '') {
+      if (name.service === '' || !this.#isAvailable) {
         const rules = Array.from(policiesOf(this.#table, 'callers'), ({ policy, ...record }) => ({
           ...record,
           rule: { ...policy, callers: [] },
@@ -211,8 +213,7 @@ export class IdentityApi {
 
   /** Marks the edges of the map, and adds those that only relays know. @param name As in the request for the map. */
   async secure(name: string, edges: readonly MapEdge[]): Promise<readonly MapEdge[]> {
-    if (!levelAllows(this.#options.replica.state.featureLevel, 'identities') || this.#table.count('callers') === 0)
-      return edges;
+    if (!this.#isAvailable || this.#table.count('callers') === 0) return edges;
     const { services } = await this.sightings.gather('');
     const byTarget = new Map<string, MapEdge[]>(Array.from(services.keys(), (target) => [target, []]));
     const others = edges.filter((edge) => byTarget.get(edge.target)?.push(edge) === undefined);
@@ -225,6 +226,11 @@ export class IdentityApi {
 
   get #table(): TableReader {
     return this.#options.replica.state.table(policyTableName);
+  }
+
+  /** Until then, older members would not understand this one's requests. */
+  get #isAvailable(): boolean {
+    return levelAllows(this.#options.replica.state.featureLevel, 'identities');
   }
 
   get #domain(): string {
@@ -326,7 +332,9 @@ export class IdentityApi {
     return admission.run(kind, caller, async () => {
       await replica.readBarrier();
       access.check(method, caller, () => (name.service === '' ? [] : [serviceTarget(name)]));
-      await needFeature(replica, name.service === '' ? 'trust' : 'service', 'identities');
+      // Commands such as `apply` read the rules and roots during an upgrade too, when there are none.
+      if (method !== 'GetCallers' && method !== 'GetTrust')
+        await needFeature(replica, name.service === '' ? 'trust' : 'service', 'identities');
       return run();
     });
   }

@@ -142,6 +142,8 @@ export class SourcesApi {
     return admission.run('read', caller, async () => {
       await replica.readBarrier();
       access.check(method, caller);
+      // So `apply` fails before it takes its lock, and `--diff` fails like the run that it previews.
+      if (method === 'ListApplied') await needFeature(replica, 'source', 'applied-records');
       return { header: readHeader(replica, 'linearizable'), ...read() };
     });
   }
