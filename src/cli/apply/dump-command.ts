@@ -14,8 +14,8 @@ export function addDumpCommand(program: Command, io: CliIo): void {
     .summary('export the present state as a file for apply')
     .description(
       'Prints the persistent instances, policies, settings and roles that you may read, in the format of `rollcall ' +
-        'apply`. With --namespace, prints only that namespace, without roles. Leaves out secrets, and the instances ' +
-        'of leases, agents and syncs.',
+        'apply`. With --namespace, prints only that namespace, without roles; the namespace of a context does not ' +
+        'limit it. Leaves out secrets, and the instances of leases, agents and syncs.',
     )
     .option('--reveal', 'include secret settings, and instances whose checks have headers')
     .addHelpText('after', examples)

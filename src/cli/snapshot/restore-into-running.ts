@@ -20,7 +20,11 @@ export const intoRunning: RestoreMode = {
   name: 'intoRunning',
   flag: '--into-running',
   options: [
-    ['--into-running', 'write settings and persistent instances into the running cluster; everything else there stays'],
+    [
+      '--into-running',
+      'write settings and persistent instances into the running cluster, in all namespaces unless you or your ' +
+        'context name one; everything else there stays',
+    ],
     ['--keys <prefix>', 'only keys that begin with this'],
     ['--services <prefix>', 'only instances of services that begin with this'],
     ['--reason <text>', 'reason for the change, shown in the key history'],
@@ -37,6 +41,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
   ]);
   // Verify the whole backup first, so that nothing is written from a corrupt one.
   const { head } = await contentOf(chunksOf(file, context), file);
+  const namespace = onlyNamespace(context);
   const dryRun = flags.dryRun === true;
   const changes: Change[] = [];
   const counts = { added: 0, changed: 0, unchanged: 0, kept: 0, skipped: 0, refused: 0 };
@@ -71,7 +76,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
       dryRun,
       onStep,
       reason: flags.reason ?? `restored from the backup of revision ${head.revision}`,
-      namespace: context.namespaceGiven ? context.namespace : undefined,
+      namespace,
       // A prefix for only one kind of record excludes the other kind.
       keys: flags.keys ?? (flags.services === undefined ? '' : undefined),
       services: flags.services ?? (flags.keys === undefined ? '' : undefined),
@@ -99,6 +104,14 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
   );
 }
 
+/** Undefined: all. Somebody who works in a context's namespace must not overwrite the others. */
+function onlyNamespace({ login, namespace, namespaceGiven, output }: CliContext): string | undefined {
+  if (namespaceGiven) return namespace;
+  if (login?.namespace !== undefined)
+    output.message(`note: restoring only ${namespace}, the namespace of your context; --namespace chooses another`);
+  return login?.namespace;
+}
+
 function printSummary(
   { output }: CliContext,
   flags: Flags,
@@ -114,6 +127,8 @@ function printSummary(
     output.message(`not restored: ${counted(instances, 'leased instance')} of ${namespace}/${service}`);
   }
   if (flags.keys === undefined && flags.services === undefined) output.message(neverRestored);
+  else if (leased.length === 0 && Object.values(counts).every((count) => count === 0))
+    output.message('note: nothing in the backup matches; check the prefix and the namespace');
 }
 
 const signs: Readonly<Record<Change['outcome'], string>> = {

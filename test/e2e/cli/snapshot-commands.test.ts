@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { NewFile } from '../../../src/base/new-file.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
@@ -229,6 +229,26 @@ describe('rollcall snapshot restore', () => {
     expect(await of('--services', 'web', '--keys', 'db/')).toBe(
       `0 would be added, 0 would be changed, 1 unchanged\n${leased}`,
     );
+  });
+
+  it('keeps to the namespace of the context, and says if nothing matches', async () => {
+    const home = process.env['XDG_CONFIG_HOME'];
+    vi.stubEnv('XDG_CONFIG_HOME', scratch.path);
+    onTestFinished(() => void vi.stubEnv('XDG_CONFIG_HOME', home));
+    await cli('login', 'other', '--no-token', '--server', inject('members'), '--namespace', 'other');
+    const restore = [
+      '--context',
+      'other',
+      'snapshot',
+      'restore',
+      backup,
+      '--into-running',
+      '--dry-run',
+      '--keys',
+      'web/',
+    ];
+    expect((await cli(...restore)).stderr).toMatch(/only other,.* 0 unchanged.*nothing in the backup matches/s);
+    expect((await cli(...restore, '--namespace', namespace)).stderr).toMatch(/^0 .* 3 unchanged\n$/);
   });
 
   it('reports a rejected record, and restores the rest', async () => {
