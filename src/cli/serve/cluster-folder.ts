@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pemParts } from '../../base/text/pem.ts';
+import { shellQuote } from '../../format/shell-quote.ts';
 import { type Issued, issue, createCa } from '../../server/certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { MemberFiles } from './member-files.ts';
@@ -176,7 +177,9 @@ export class ClusterFolder {
       ROLLCALL_CERTIFICATE: join(folder, 'client.crt'),
       ROLLCALL_KEY: join(folder, 'client.key'),
     };
-    const lines = Object.entries(variables).map(([variable, value]) => `${variable}=${value}\n`);
+    // Docker's --env-file keeps quotes, so only a value that the shell would misread gets them.
+    const quoted = (value: string): string => (/[\s"'`$&;|<>()\\]/.test(value) ? shellQuote(value) : value);
+    const lines = Object.entries(variables).map(([variable, value]) => `${variable}=${quoted(value)}\n`);
     writeFileSync(join(folder, 'client.env'), lines.join(''), { mode: 0o600 });
     return folder;
   }

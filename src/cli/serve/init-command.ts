@@ -103,7 +103,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
           `1. Copy the folder of each member (${names}) to its machine, and start it there:`,
           '   rollcall serve --config member.yaml',
           '2. Use the cluster with your own certificate:',
-          `   set -a; . ${client}/client.env; set +a; rollcall status`,
+          `   set -a; . ${quoteIfNeeded(`${client}/client.env`)}; set +a; rollcall status`,
           '3. Move the folder "authority" to a safe place. It signs further certificates; no member needs it.',
           '4. Keep each stateless service callable if its instances lose contact with the members:',
           '   rollcall fail-open SERVICE full',
