@@ -150,7 +150,8 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
   return exitCodes.ok;
 }
 
-const applyHint = 'correct the file; `rollcall check FILE` lists all mistakes, `rollcall apply --help` has an example';
+const applyHint =
+  'correct the file; `rollcall check FILE` lists all mistakes of format, `rollcall apply --help` has an example';
 
 /** Builds an error that lists at most one screenful of problems. */
 export function invalidFileError({ problems }: FileError, hint: string): CliError {

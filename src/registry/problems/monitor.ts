@@ -370,7 +370,9 @@ function gapsOf({ calls, isWholeCluster, scanned, survey }: Examined, replica: R
   const until =
     scanned && !levelAllows(replica.state.featureLevel, 'problems') ? ' until all members are upgraded' : '';
   return [
-    ...silent.map((id) => `member ${id} did not respond, so its problems and its callers' figures are missing`),
+    ...silent.map(
+      (id) => `member ${id} did not respond when last asked, so its problems and its callers' figures are missing`,
+    ),
     ...[...survey.facts]
       .filter(([, { findings }]) => findings.length >= problemLimits.ownFindingsMax)
       .map(([id]) => `member ${id} has more problems than it can report`),

@@ -219,7 +219,7 @@ it('reports an unreachable member, including the one serving the page, until all
   await cluster.kill('c', 'SIGKILL');
   await page.getByRole('banner').getByRole('link', { name: 'member c does not respond' }).click();
   await expectText(/Silent for/);
-  await expectText('member c did not respond, so its problems');
+  await expectText('member c did not respond when last asked, so its problems');
   await page.getByRole('link', { name: 'Services' }).click();
   await expectText('ledger');
   await cluster.kill('a', 'SIGKILL');
