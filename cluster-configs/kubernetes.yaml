@@ -18,7 +18,7 @@ spec:
     - { name: members, port: 7401 }
     - { name: http, port: 7402 }
 ---
-# What clients call: the members that serve.
+# One address for commands: the members that serve. Give services the names of all members instead.
 apiVersion: v1
 kind: Service
 metadata:
