@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { access, constants, mkdir, readFile } from 'node:fs/promises';
+import { access, constants, mkdir, readFile, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NewFile } from '../base/new-file.ts';
 import type { ServiceTlsNames, Trust } from '../client/admin/identity-orders.ts';
@@ -88,6 +88,7 @@ export class IdentityDirectory {
     const text = roots.join('');
     if ((await readFile(this.paths.roots, 'utf8').catch(() => '')) === text) return;
     await this.#saveSecret('roots', { validation_context: { trusted_ca: { inline_string: text } } });
+    await this.#touch('identity.pem', 'certificate.pem');
     await this.#replace({ 'roots.pem': text });
   }
 
@@ -97,6 +98,15 @@ export class IdentityDirectory {
     await this.#saveSecret('own', { tls_certificate: own });
     // Some programs cannot read certificates from a file that also has a key.
     await this.#replace({ 'identity.pem': chain + key, 'certificate.pem': chain });
+    await this.#touch('roots.pem');
+  }
+
+  /** gRPC for Java uses a new certificate or new roots only once the files of both have a new time. */
+  async #touch(...names: readonly string[]): Promise<void> {
+    // The directory has just changed.
+    const { mtime } = await stat(this.#path);
+    // A file may not exist yet, or belong to another user.
+    await Promise.allSettled(names.map((name) => utimes(join(this.#path, name), mtime, mtime)));
   }
 
   /** For Envoy. It names no other file, so it works wherever a container mounts the directory. */

@@ -143,7 +143,8 @@ it('presents renewed certificates to new instances', { timeout }, async () => {
   // The first certificates are still valid, so only their root's removal shows who has kept one.
   const [old = ''] = /\b[0-9a-f]{8,}\b/.exec(await cluster.admin('roots')) ?? [];
   await admin(`roots use ${await cluster.addRoot()} --wait 1m`);
-  const renewedMs = Date.now() + 60_000;
+  // Until the first certificates of the new root have expired: a caller may reload only when its roots change.
+  const renewedMs = Date.now() + 100_000;
   await vi.waitUntil(() => names.every((name) => expiryOf(name) > renewedMs), waiting);
   await admin('roots lifetime 72h');
   await deploy();
