@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { parseListPolicies, parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
 import { parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
@@ -135,6 +135,17 @@ it('the history lists changes and removals with their authors, newest first', as
     { policy: { shares: [{ version: 'v2', percent: 99 }] } },
   ]);
   expect((await list(double, {})).policies.map(({ service }) => service)).toEqual(['other', 'web']);
+});
+
+it('the history begins with the policies that are older than its changes', async () => {
+  const double = filled();
+  await set(double, { tls: { trust: 'ca' } });
+  await route(double, { v2: 1 });
+  await route(double, { v2: 2 });
+  const history = async () => (await list(double, { service: 'web', history: true })).policies;
+  const [latest, replaced, tls] = await history();
+  vi.spyOn(double.replica.state.table('policies'), 'floor', 'get').mockReturnValue(replaced?.revision ?? 0);
+  expect(await history()).toEqual([latest, tls, { ...replaced, revision: 0 }]);
 });
 
 it('the policy limit lets even the largest policies fit in one response', async () => {

@@ -297,10 +297,16 @@ export function* policiesOf<Kind extends Policy['kind']>(table: TableReader, kin
 
 /** The retained policy changes of a service, newest first. Removals appear as empty policies. */
 export function policyHistory(table: TableHistory, name: ServiceName): PolicyRecord[] {
-  const changes = policyKinds.flatMap((kind) => [...table.changes(kind, table.floor, Number.MAX_SAFE_INTEGER)]);
-  return changes
-    .flatMap(({ after, id, revision }) => (after && id === idOf(name) ? [recordOf(id, after, revision)] : []))
-    .sort((a, b) => b.revision - a.revision);
+  const id = idOf(name);
+  const ofKind = (kind: Policy['kind']): PolicyRecord[] => {
+    const changes = [...table.changes(kind, table.floor, Number.MAX_SAFE_INTEGER)].filter((each) => each.id === id);
+    const records = changes.flatMap(({ after, revision }) => (after ? [recordOf(id, after, revision)] : []));
+    // A policy may be older than the history, as after a restore. Once it is replaced, its revision is unknown.
+    const [first] = changes;
+    const oldest = first ? first.before && recordOf(id, first.before, 0) : policyOf(table, kind, name);
+    return oldest === undefined || isEmptyPolicy(oldest.policy) ? records : [oldest, ...records];
+  };
+  return policyKinds.flatMap(ofKind).sort((a, b) => b.revision - a.revision);
 }
 
 /** The route that the change of this revision has replaced, while the history has that change. */
