@@ -1,5 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
 import { activityLimits, RecentCounts } from '../../../src/registry/api/cluster/activity.ts';
 import { put, register, ttl } from '../../kit/doubles/consul-checks.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
@@ -47,4 +49,13 @@ it('names flapping services and other callers only to those who may read them', 
   });
   expect(reportFor('token:pay')).toMatchObject({ callers: [{ identity: 'token:pay' }], flapping: [] });
   expect(reportFor('anonymous').callers).toEqual([]);
+});
+
+it('does not take a warm-up for flapping', async () => {
+  const { traffic } = must(cluster.services.get(cluster.follower), 'a follower');
+  const request = rollcall.v1.SetPolicyRequest.encode({ service: 'web', warmUp: { durationMs: 10_000 } }).finish();
+  await cluster.outcome(traffic.setPolicy(parseSetPolicy(request), { actor: 'root', origin: '' }));
+  await register(cluster, {});
+  await cluster.run(15_000);
+  expect(reportFor('root').flapping).toEqual([]);
 });

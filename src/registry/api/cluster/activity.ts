@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Replica } from '../../../core/replica/types.ts';
+import { isCallable, warmUpMarkOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName } from '../../../core/state-machine/types.ts';
 import type { BusyCaller, FlappingService, MemberActivity } from '../../../gen/responses.ts';
 import type { Access } from '../../auth/access.ts';
@@ -133,12 +134,19 @@ export class Activity {
   #countChanges(events: readonly ChangeEvent[]): void {
     const nowMs = this.#clock.monotonicMs();
     const oldestMs = this.#clock.wallMs() - 2 * changeWindowMs;
-    for (const { before, by, name } of events) {
+    for (const event of events) {
+      const { before, by, name } = event;
       // New instances cost nothing. Old changes arrive while the member catches up.
       if (before === undefined || (by !== undefined && by.wallMs < oldestMs)) continue;
+      if (event.kind === 'put' && isWarmUpStep(before, event.view)) continue;
       this.#changes.add(`${serviceTarget(name)}/${name.id}`, name, nowMs);
     }
   }
+}
+
+function isWarmUpStep(before: Uint8Array, view: Uint8Array): boolean {
+  const former = warmUpMarkOf(before);
+  return former !== undefined && former.percent < (warmUpMarkOf(view)?.percent ?? 100) && isCallable(view);
 }
 
 function withoutPort(origin: string): string {
