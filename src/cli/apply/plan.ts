@@ -1,6 +1,7 @@
 // Compares the files with the cluster. Nothing here writes.
 import { FileError } from '../../base/text/file-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
 import type { MemberReport, Roles } from '../../client/types.ts';
 import { appliedLimits, type AppliedRecord, type ObjectName, objectText } from '../../domain/applied.ts';
 import { type Feature, featureLevels, levelAllows } from '../../domain/feature-levels.ts';
@@ -63,7 +64,7 @@ export async function planOf(job: Job): Promise<Plan> {
   const objects = [...declared, ...dropped];
   const examined = new Set(objects.filter(isPolicy).map(objectText));
   const member = examined.size > 0 ? await client.status() : undefined;
-  if (member !== undefined) checkLevels(declared, member);
+  if (member !== undefined) await checkLevels(client, declared, member);
   const policies =
     member === undefined ? noPolicies : await readPolicies(client, (rule) => examined.has(objectText(rule)));
   const roles = objects.some(({ namespace }) => namespace === '') ? await client.access.roles() : noRoles;
@@ -129,14 +130,27 @@ async function recordsOfOthers(
   return new Map(groupBy(records, objectText).map((group) => [objectText(group[0]), group]));
 }
 
-/** A new cluster begins at the first level, so this asks what the member supports. */
-function checkLevels(objects: readonly ObjectName<string>[], { featureLevelMax, memberId }: MemberReport): void {
-  for (const object of objects) {
-    const feature = neededFeatures[object.kind];
-    if (feature === undefined || levelAllows(featureLevelMax, feature)) continue;
-    const message = `${objectText(object)} needs feature level ${featureLevels[feature]}, which member ${memberId} lacks`;
-    throw new CliError(exitCodes.usage, message, 'upgrade all members, or remove it from the files');
-  }
+async function checkLevels(
+  client: RollcallClient,
+  objects: readonly ObjectName<string>[],
+  member: MemberReport,
+): Promise<void> {
+  const reject = (level: number, who: string): void => {
+    for (const object of objects) {
+      const feature = neededFeatures[object.kind];
+      if (feature === undefined || levelAllows(level, feature)) continue;
+      const message = `${objectText(object)} needs feature level ${featureLevels[feature]}, which ${who} lacks`;
+      throw new CliError(exitCodes.usage, message, 'upgrade all members, or remove it from the files');
+    }
+  };
+  reject(member.featureLevelMax, `member ${member.memberId}`);
+  if (objects.every(({ kind }) => !neededFeatures[kind] || levelAllows(member.featureLevel, neededFeatures[kind])))
+    return;
+  // A new cluster begins at the first level. This read waits for it to rise, and fails if an older member prevents that.
+  await ifSupported(client.config.sources.appliedBy('default/any')).catch((error: unknown) => {
+    if (error instanceof ClientError && error.field === 'source') reject(member.featureLevel, 'another member');
+    throw error;
+  });
 }
 
 function checkCounts(steps: readonly Step[], { policies }: StoredPolicies, { roles }: Roles): void {
