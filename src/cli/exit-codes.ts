@@ -161,6 +161,12 @@ function hintOf(error: ClientError, takesStale: boolean): string {
     return 'see docs/guides/secure-calls.md';
   if (reason === 'LOGIN_UNAVAILABLE')
     return 'try again later, or name other credentials: --certificate and --key, or --token-file';
+  // An older member sees a policy of a new kind as missing.
+  if (
+    reason === 'INVALID_FIELD' &&
+    /\bpolicy: is missing|this member does not know|upgrade all members/.test(error.message)
+  )
+    return `a member is too old for this; upgrade all, and see their levels with \`${status} --wide\``;
   // As `-A -o name` prints it.
   if (error.field === 'service' && /"[a-z0-9.-]+\/[\w.-]+"/.test(error.message)) return 'name the namespace with -n';
   return hintByReason(reason, error, takesStale);

@@ -74,15 +74,23 @@ async function lockSource(
     return await client.lock(name, { namespace, reason, waitMs: 0 });
   } catch (error) {
     if (!(error instanceof ClientError) || error.reason !== 'LOCKED') throw error;
+    const awaited = isRestorePause(error)
+      ? 'the end of the first minute after a restore'
+      : `another apply of ${source}`;
+    if (output.format !== 'json') output.message(`waiting for ${awaited}`);
   }
-  if (output.format !== 'json') output.message(`waiting for another apply of ${source}`);
   return client
     .lock(name, { namespace, reason, waitMs: timeoutGiven ? timeoutMs : applyLimits.lockWaitMs })
     .catch((error: unknown) => {
       if (!(error instanceof ClientError) || error.reason !== 'LOCKED') throw error;
       const hint = 'run the command again, or wait longer with --timeout';
-      throw new CliError(exitCodes.conflict, `another apply of ${source} is still running`, hint, cliErrorOf(error));
+      const message = isRestorePause(error) ? error.message : `another apply of ${source} is still running`;
+      throw new CliError(exitCodes.conflict, message, hint, cliErrorOf(error));
     });
+}
+
+function isRestorePause({ message }: ClientError): boolean {
+  return message.includes('the cluster was restored a moment ago');
 }
 
 async function applyPlan(job: Job, { io, output }: CliContext, first: Plan): Promise<void> {

@@ -53,7 +53,7 @@ export async function keyNamespaces(
     if (!(error instanceof ClientError && error.code === 'UNIMPLEMENTED')) throw error;
   }
   const why = consistency === 'stale' ? '--stale cannot' : 'this member is too old to';
-  output.message(`note: ${why} find namespaces that have ${of} but no instance`);
+  output.message(`note: ${why} say which namespaces have ${of}; those without an instance are missing`);
   return [];
 }
 

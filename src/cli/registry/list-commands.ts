@@ -70,7 +70,10 @@ function drainColumns(context: CliContext): readonly Column<ListedDrain>[] {
     { title: 'SERVICE', cell: ({ service }) => service },
     { title: 'SCOPE', cell: scopeOf },
     { title: 'SINCE', cell: ({ timeMs }) => `${formatAge(Math.max(0, nowMs - timeMs))} ago` },
-    { title: 'ENDS', cell: ({ expiresMs: ms }) => (ms === 0 ? 'never' : `in ${formatAge(Math.max(0, ms - nowMs))}`) },
+    {
+      title: 'ENDS',
+      cell: ({ expiresMs: ms }) => (ms === 0 ? 'never' : ms < nowMs ? 'overdue' : `in ${formatAge(ms - nowMs)}`),
+    },
     { title: 'WHO', cell: ({ identity }) => identity },
     { title: 'WHY', cell: ({ reason }) => reason },
   ];

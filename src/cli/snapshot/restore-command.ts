@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { counted } from '../../base/text/quantities.ts';
 import { memberConfigFrom } from '../serve/member-config.ts';
 import { withMemberDirectory } from './member-directory.ts';
 import type { RestoreMode } from './restore-plan.ts';
@@ -93,7 +94,9 @@ async function restoreNewCluster(
       });
     }
     const time = new Date(head.timeMs).toISOString();
-    output.message(`${file} has ${counts.instances} instances and ${counts.keys} keys, as of ${time}.`);
+    output.message(
+      `${file} has ${counted(counts.instances, 'instance')} and ${counted(counts.keys, 'key')}, as of ${time}.`,
+    );
     output.message('It lacks any writes that the cluster acknowledged after that.');
     const { readBackupState } = await import('../../server/former-state.ts');
     const former = await readBackupState(resolve(io.workingDirectory, file));
