@@ -31,7 +31,8 @@ const secret: Check = (field, value) => {
 
 /** Also accepts numeric strings, as read from environment variables; the encoder handles them. */
 const whole: Check = (field, value) => {
-  if (typeof value === 'number' || (typeof value === 'string' && /^\d{1,15}$/.test(value))) return;
+  if (typeof value === 'number') return;
+  if (typeof value === 'string' && /^\d{1,16}$/.test(value) && Number.isSafeInteger(Number(value))) return;
   reject(field, value, 'a whole number');
 };
 

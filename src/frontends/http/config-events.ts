@@ -25,8 +25,8 @@ export function configWatchQuery(query: URLSearchParams, lastId: string, types: 
   const type = messageNamed('WatchConfigRequest', types);
   const request = parseWatchConfig(encoded(type, queried(type, query), types));
   if (lastId === '') return request;
-  const [, revision, clusterId] = /^(\d{1,15})-([\da-f]*)$/.exec(lastId) ?? [];
-  if (revision === undefined || clusterId === undefined) {
+  const [, revision, clusterId] = /^(\d{1,16})-([\da-f]*)$/.exec(lastId) ?? [];
+  if (!Number.isSafeInteger(Number(revision)) || clusterId === undefined) {
     throw invalidField('last-event-id', 'must be the id of an event of this stream');
   }
   return { ...request, resumeRevision: Number(revision), clusterId };

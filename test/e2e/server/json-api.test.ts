@@ -142,7 +142,8 @@ describe('event streams', () => {
     const again = eventsOf('config/watch?prefix=web/', snapshot?.id);
     expect((await again.next()).value).toMatchObject(second);
     await again.return();
-    const elsewhere = eventsOf('config/watch?prefix=web/', `1-${'0'.repeat(32)}`);
+    // The revisions of a restored cluster have 16 digits.
+    const elsewhere = eventsOf('config/watch?prefix=web/', `${2 ** 51}-${'0'.repeat(32)}`);
     expect((await elsewhere.next()).value).toMatchObject({ kind: 'CONFIG_BATCH_KIND_RESET', entries: [{}] });
     await elsewhere.return();
   });
