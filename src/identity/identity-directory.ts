@@ -105,8 +105,14 @@ export class IdentityDirectory {
   async #touch(...names: readonly string[]): Promise<void> {
     // The directory has just changed.
     const { mtime } = await stat(this.#path);
-    // A file may not exist yet, or belong to another user.
-    await Promise.allSettled(names.map((name) => utimes(join(this.#path, name), mtime, mtime)));
+    for (const name of names) {
+      const path = join(this.#path, name);
+      await utimes(path, mtime, mtime).catch(async () => {
+        // It belongs to another user, or does not exist yet.
+        const text = await readFile(path, 'utf8').catch(() => undefined);
+        if (text !== undefined) await this.#replace({ [name]: text });
+      });
+    }
   }
 
   /** For Envoy. It names no other file, so it works wherever a container mounts the directory. */
