@@ -2,7 +2,7 @@
 import { FileError } from '../../base/text/file-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { MemberReport, Roles } from '../../client/types.ts';
+import type { MemberReport, Role, Roles } from '../../client/types.ts';
 import { appliedLimits, type AppliedRecord, type ObjectName, objectText } from '../../domain/applied.ts';
 import { type Feature, featureLevels, levelAllows } from '../../domain/feature-levels.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
@@ -50,6 +50,12 @@ const neededFeatures: Readonly<Record<string, Feature>> = {
   callers: 'identities',
 };
 
+type Declared = ObjectName<string> & { readonly role?: Role };
+
+function identifies({ role }: Declared): boolean {
+  return role?.rules.some(({ verbs }) => verbs.includes('identify')) === true;
+}
+
 /** @throws CliError or FileError if the cluster would reject the changes, or if they would lock the caller out. */
 export async function planOf(job: Job): Promise<Plan> {
   const { client, declarations, force, permissions, reason, source } = job;
@@ -63,10 +69,10 @@ export async function planOf(job: Job): Promise<Plan> {
   const dropped = job.prune ? undeclared.map(({ kind, name, namespace }) => ({ kind, namespace, name })) : [];
   const objects = [...declared, ...dropped];
   const examined = new Set(objects.filter(isPolicy).map(objectText));
-  const member = examined.size > 0 ? await client.status() : undefined;
+  const member = examined.size > 0 || declarations.roles.some(identifies) ? await client.status() : undefined;
   if (member !== undefined) await checkLevels(client, declared, member);
   const policies =
-    member === undefined ? noPolicies : await readPolicies(client, (rule) => examined.has(objectText(rule)));
+    examined.size === 0 ? noPolicies : await readPolicies(client, (rule) => examined.has(objectText(rule)));
   const roles = objects.some(({ namespace }) => namespace === '') ? await client.access.roles() : noRoles;
   const comparing = { client, dropped, force, reason };
   const isConditional = levelAllows(member?.featureLevel ?? 0, 'route-guard');
@@ -130,27 +136,25 @@ async function recordsOfOthers(
   return new Map(groupBy(records, objectText).map((group) => [objectText(group[0]), group]));
 }
 
-async function checkLevels(
-  client: RollcallClient,
-  objects: readonly ObjectName<string>[],
-  member: MemberReport,
-): Promise<void> {
-  const reject = (level: number, who: string): void => {
-    for (const object of objects) {
-      const feature = neededFeatures[object.kind];
-      if (feature === undefined || levelAllows(level, feature)) continue;
-      const message = `${objectText(object)} needs feature level ${featureLevels[feature]}, which ${who} lacks`;
-      throw new CliError(exitCodes.usage, message, 'upgrade all members, or remove it from the files');
-    }
-  };
-  reject(member.featureLevelMax, `member ${member.memberId}`);
-  if (objects.every(({ kind }) => !neededFeatures[kind] || levelAllows(member.featureLevel, neededFeatures[kind])))
-    return;
-  // A new cluster begins at the first level. This read waits for it to rise, and fails if an older member prevents that.
+async function checkLevels(client: RollcallClient, objects: readonly Declared[], member: MemberReport): Promise<void> {
+  const unsupported = levelError(objects, member.featureLevelMax, `member ${member.memberId}`);
+  if (unsupported !== undefined) throw unsupported;
+  const tooEarly = levelError(objects, member.featureLevel, 'another member');
+  if (tooEarly === undefined) return;
+  // A new cluster begins at the first level. This read waits for it to rise, and fails if an older member prevents it.
   await ifSupported(client.config.sources.appliedBy('default/any')).catch((error: unknown) => {
-    if (error instanceof ClientError && error.field === 'source') reject(member.featureLevel, 'another member');
-    throw error;
+    throw error instanceof ClientError && error.field === 'source' ? tooEarly : error;
   });
+}
+
+function levelError(objects: readonly Declared[], level: number, who: string): CliError | undefined {
+  for (const object of objects) {
+    const feature = identifies(object) ? 'identities' : neededFeatures[object.kind];
+    if (feature === undefined || levelAllows(level, feature)) continue;
+    const message = `${objectText(object)} needs feature level ${featureLevels[feature]}, which ${who} lacks`;
+    return new CliError(exitCodes.usage, message, 'upgrade all members, or remove it from the files');
+  }
+  return undefined;
 }
 
 function checkCounts(steps: readonly Step[], { policies }: StoredPolicies, { roles }: Roles): void {

@@ -103,8 +103,11 @@ async function expectNewCommands(server: string, file: string, reads: readonly s
   writeFileSync(file, 'instances: [{ service: mixed, id: a, endpoints: ["main=http://127.0.0.1:1"] }]');
   await expect(run(`apply -f ${file} --source git`)).rejects.toThrow('source: needs feature level 10');
   await run(`apply -f ${file}`);
-  writeFileSync(file, 'policies: [{ service: mixed, warmUp: 30s }]');
-  await expect(run(`apply -f ${file} --diff`)).rejects.toThrow('which another member lacks');
+  const role = 'roles: [{ name: mixed, allow: [identify=mixed], for: [cert:mixed] }]';
+  for (const text of ['policies: [{ service: mixed, warmUp: 30s }]', ...(reads.includes('role list') ? [role] : [])]) {
+    writeFileSync(file, text);
+    await expect(run(`apply -f ${file} --diff`)).rejects.toThrow('which another member lacks');
+  }
 }
 
 /** Omits what depends on the member or the moment. */
