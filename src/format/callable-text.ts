@@ -21,7 +21,7 @@ export function stateText(instance: Instance): string {
 
 /** `drained by token:ops 5m ago, ends in 25m: new disk`. */
 export function drainText({ expiresMs, identity, reason, timeMs }: Drain, nowMs: number): string {
-  const ends = expiresMs === 0 ? '' : `, ends in ${formatAge(Math.max(0, expiresMs - nowMs))}`;
+  const ends = expiresMs === 0 ? '' : expiresMs < nowMs ? ', overdue' : `, ends in ${formatAge(expiresMs - nowMs)}`;
   const why = reason === '' ? '' : `: ${reason}`;
   return `drained by ${identity} ${formatAge(Math.max(0, nowMs - timeMs))} ago${ends}${why}`;
 }

@@ -11,7 +11,7 @@ export function formatDateTime(unixMs: number): string {
 }
 
 const enforcementTexts: Readonly<Record<Enforcement, string>> = {
-  off: 'Permissions are not enforced: every request is allowed. Only roles and credentials need an administrator.',
+  off: 'Permissions are not enforced: every request is allowed. Roles, credentials, roots and rules for callers still need an administrator.',
   trial: 'Permissions are in trial mode: every request is allowed, and members log those they would reject.',
   on: 'Permissions are enforced.',
   unrecognised: 'The cluster reports an enforcement mode that this version does not know.',

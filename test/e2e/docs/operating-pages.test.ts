@@ -57,6 +57,7 @@ followPages(standalone, {
   'sed -i.bak': release,
   'for name in rollcall-a': release,
   'kubectl apply': release,
+  'ROLLCALL_SERVER=rollcall-a-0': 'is no command; the pods of deploy.md use these addresses',
   '- targets:': 'is no command; test/unit/docs/kubernetes.test.ts compares the names',
 });
 

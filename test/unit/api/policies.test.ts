@@ -145,7 +145,7 @@ it('the history begins with the policies that are older than its changes', async
   const history = async () => (await list(double, { service: 'web', history: true })).policies;
   const [latest, replaced, tls] = await history();
   vi.spyOn(double.replica.state.table('policies'), 'floor', 'get').mockReturnValue(replaced?.revision ?? 0);
-  expect(await history()).toEqual([latest, tls, { ...replaced, revision: 0 }]);
+  expect(await history()).toEqual([latest, { ...replaced, revision: 0 }, tls]);
 });
 
 it('the policy limit lets even the largest policies fit in one response', async () => {

@@ -306,7 +306,8 @@ export function policyHistory(table: TableHistory, name: ServiceName): PolicyRec
     const oldest = first ? first.before && recordOf(id, first.before, 0) : policyOf(table, kind, name);
     return oldest === undefined || isEmptyPolicy(oldest.policy) ? records : [oldest, ...records];
   };
-  return policyKinds.flatMap(ofKind).sort((a, b) => b.revision - a.revision);
+  const placeOf = ({ revision }: PolicyRecord): number => (revision > table.floor ? revision : 0);
+  return policyKinds.flatMap(ofKind).sort((a, b) => placeOf(b) - placeOf(a) || b.timeMs - a.timeMs);
 }
 
 /** The route that the change of this revision has replaced, while the history has that change. */
