@@ -141,10 +141,11 @@ export class Balancer<T extends Target> {
     this.#start = roll();
   }
 
-  /** Replaces the instances to call. */
-  update(targets: readonly T[], nowMs: number): void {
+  /** Replaces the instances to call. @param isWarm Whether one that is new here has had calls by another way. */
+  update(targets: readonly T[], nowMs: number, isWarm?: (target: T) => boolean): void {
     // No slow start for the initial targets: the caller is new, not the instances.
-    const startedMs = this.#order.length === 0 ? Number.NEGATIVE_INFINITY : nowMs;
+    const startOf = (target: T): number =>
+      this.#order.length === 0 || isWarm?.(target) ? Number.NEGATIVE_INFINITY : nowMs;
     const ids = new Set(targets.map(({ id }) => id));
     for (const [id, { calls }] of this.#servers) {
       if (ids.has(id)) continue;
@@ -154,7 +155,7 @@ export class Balancer<T extends Target> {
     this.#order = targets.map((target) => {
       const known = this.#servers.get(target.id);
       const isSame = known?.target.incarnation === target.incarnation;
-      const server = isSame && known ? { ...known, target } : newServer(target, startedMs, known?.calls ?? 0);
+      const server = isSame && known ? { ...known, target } : newServer(target, startOf(target), known?.calls ?? 0);
       this.#servers.set(target.id, server);
       return server;
     });

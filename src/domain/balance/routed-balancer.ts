@@ -71,12 +71,16 @@ export class RoutedBalancer<T extends GroupTarget> {
   update(targets: readonly T[], nowMs: number): void {
     const before = this.#byTarget;
     const unused = new Set<Balancer<T> | undefined>(before.values());
+    // A change of the route moves targets between groups, which is no reason for a slow start.
+    const called = this.#lanes.length < 2 ? [] : this.#lanes.flatMap((lane) => (lane.share > 0 ? lane.targets : []));
+    const warm = new Map(called.map((target) => [target.id, target]));
+    const isWarm = ({ id, incarnation }: T): boolean => warm.has(id) && warm.get(id)?.incarnation === incarnation;
     this.#byTarget = new Map();
     this.#lanes = groupsOf(targets).map((group) => {
       // Groups have no stable id, so each reuses the balancer that already has one of its targets.
       const known = group.targets.map(({ id }) => before.get(id)).find((each) => unused.delete(each));
       const balancer = known ?? new Balancer<T>(this.#options, this.#roll);
-      balancer.update(group.targets, nowMs);
+      balancer.update(group.targets, nowMs, isWarm);
       for (const { id } of group.targets) this.#byTarget.set(id, balancer);
       return { balancer, ...group };
     });

@@ -7,6 +7,7 @@ import {
   policies,
   type Target,
 } from '../../../../src/domain/balance/balancer.ts';
+import { RoutedBalancer } from '../../../../src/domain/balance/routed-balancer.ts';
 import { callableSet } from '../../../../src/domain/routing/callable-set.ts';
 import { routingAnswer } from '../../../../src/domain/routing/routing.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
@@ -270,4 +271,17 @@ describe('any balancer', () => {
       ),
     );
   });
+});
+
+it.each([
+  ['keeps its share', { share: 1 }, 50],
+  ['starts slowly if it had no calls', { share: 0 }, 9],
+  ['starts slowly if it was replaced', { incarnation: 1 }, 9],
+])('after the removal of a route, an instance %s', (_, before, percent) => {
+  const routed = new RoutedBalancer({ policy: 'weighted-round-robin', zone: '', slowStartMs: 10_000 }, rollOf(1));
+  const targetOf = (id: string) => ({ id, ...usual, protocol: 'http', group: 0 });
+  routed.update([targetOf('a'), { ...targetOf('b'), group: 1, ...before }], 0);
+  routed.update([targetOf('a'), targetOf('b')], 60_000);
+  const picked = Array.from({ length: 1_000 }, () => routed.pick(60_000)?.id);
+  expect(picked.filter((id) => id === 'b').length / 10).toBeCloseTo(percent, 0);
 });
