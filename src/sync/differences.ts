@@ -54,6 +54,7 @@ export class Differences {
   readonly #services = new Map<string, Mirrored>();
   /** The names of services that may differ. */
   readonly #open = new Set<string>();
+  #cluster = '';
   #copies = 0;
   #withdrawals = 0;
 
@@ -128,8 +129,9 @@ export class Differences {
     for (const name of changed) this.#translate(name, kind === 'events');
   }
 
-  /** Replaces the known target state with these copies. */
-  read(copies: readonly Copy[]): void {
+  /** Replaces the known target state with these copies. @param cluster The one that writes them from now on. */
+  read(copies: readonly Copy[], cluster: string = ''): void {
+    this.#cluster = cluster;
     for (const { present, rejected, stuck } of this.#services.values()) {
       stuck.clear();
       present.clear();
@@ -217,8 +219,12 @@ export class Differences {
   }
 
   /** Whether the original of an unwanted copy is copied in another way now, for example at another address. */
-  isSuperseded({ original, service }: Copy): boolean {
-    const { originals, rejected } = this.#service(service);
+  isSuperseded(copy: Copy): boolean {
+    const { cluster, original, service } = copy;
+    const { originals, present, rejected, removed } = this.#service(service);
+    // Where the id names the cluster, a take-over cannot change a copy in place, and no drain would reach it.
+    const successor = cluster ? copy.id.replace(cluster, this.#cluster) : copy.id;
+    if (successor !== copy.id && (present.has(successor) || removed.has(successor))) return true;
     const id = originals.get(original);
     return id !== undefined && !rejected.has(id);
   }

@@ -191,7 +191,7 @@ export class Mirror {
     // The instances of a cluster that replaces another one may not have registered yet.
     if (owner.check(copies)) this.#isAfterRestart = true;
     this.#isOwner = true;
-    this.#differences.read(copies);
+    this.#differences.read(copies, owner.cluster);
     this.#hasRead = true;
     const readMs = clock.monotonicMs();
     this.#dueMs.read = readMs + mirrorTimes.rereadTargetMs;

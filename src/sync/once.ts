@@ -41,7 +41,7 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
     }
     const present = await target.read(signal);
     owner.check(present);
-    differences.read(present);
+    differences.read(present, owner.cluster);
     const changed = differences.toWrite();
     const rejections = options.isDryRun ? [] : await target.write(changed, signal);
     const written = differences.written(changed, rejections);

@@ -2,10 +2,12 @@ import { type Copy, SyncError } from './connector.ts';
 
 /** Checks which cluster owns the copies, so that staging with production's config cannot remove production's. */
 export class Owner {
+  readonly cluster: string;
   readonly #clusters: Set<string>;
   #takesOver: boolean;
 
   constructor(cluster: string, takesOver: boolean) {
+    this.cluster = cluster;
     this.#clusters = new Set([cluster]);
     this.#takesOver = takesOver;
   }

@@ -419,6 +419,14 @@ describe('copies of another cluster', () => {
     expect(world.mirror.status.problem).toMatch(/another cluster of Rollcall \(production\).*--take-over/);
   });
 
+  it('are replaced at once if their ids name the cluster', async () => {
+    const world = new World(['web/former1', 'web/former2'], { cluster: 'former', takesOver: true });
+    await world.start(['web/ours1']);
+    expect(world.target.log).toEqual(['+web/ours1', '-web/former1']);
+    await world.report('web/ours1', 'web/ours2');
+    expect(world.target.names).toEqual(['web/ours1', 'web/ours2']);
+  });
+
   it('are taken over once, and kept until instances have had time to register', async () => {
     const world = await new World(['web/1', 'web/2'], { cluster: 'former', takesOver: true }).start(['web/1']);
     await world.pass(waitMs - 1_000);
