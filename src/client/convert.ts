@@ -229,6 +229,7 @@ export function fromStatus(message: rollcall.v1.StatusResponse): MemberReport {
     memoryBudgetBytes: message.memoryBudgetBytes,
     memoryLimited: message.memoryLimited,
     awaitedMembers: message.awaitedMembers,
+    ...(message.restoredRevision > 0 && { restoredRevision: message.restoredRevision }),
     splitMembers: message.splitMembers,
     serviceOutages: message.serviceOutages.map((each) => fieldsOf(rollcall.v1.ServiceOutage, each)),
     checkLimitations: message.checkLimitations,

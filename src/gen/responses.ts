@@ -637,6 +637,7 @@ export interface StatusResponse {
   readonly memoryUsedBytes: number;
   readonly memoryBudgetBytes: number;
   readonly memoryLimited: boolean;
+  readonly restoredRevision: number;
   readonly certificateValidFromMs: number;
   readonly unenforced: boolean;
 }
@@ -687,6 +688,7 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   writer.uint(60, message.memoryUsedBytes);
   writer.uint(61, message.memoryBudgetBytes);
   writer.bool(62, message.memoryLimited);
+  writer.uint(63, message.restoredRevision);
   writer.uint(70, Math.ceil(message.certificateValidFromMs));
   writer.bool(71, message.unenforced);
 }

@@ -6225,6 +6225,9 @@ export namespace rollcall {
             /** StatusResponse memoryLimited. */
             memoryLimited: boolean;
 
+            /** StatusResponse restoredRevision. */
+            restoredRevision: number;
+
             /** StatusResponse awaitedMembers. */
             awaitedMembers: string[];
 
@@ -6397,6 +6400,9 @@ export namespace rollcall {
 
                 /** StatusResponse memoryLimited */
                 memoryLimited?: (boolean|null);
+
+                /** StatusResponse restoredRevision */
+                restoredRevision?: (number|null);
 
                 /** StatusResponse awaitedMembers */
                 awaitedMembers?: (string[]|null);

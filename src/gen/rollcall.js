@@ -8507,6 +8507,7 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.memoryUsedBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.memoryBudgetBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.memoryLimited = false;
+            StatusResponse.prototype.restoredRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.awaitedMembers = $util.emptyArray;
             StatusResponse.prototype.splitMembers = $util.emptyArray;
             StatusResponse.prototype.backupError = "";
@@ -8622,6 +8623,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(488).uint64(message.memoryBudgetBytes);
                 if (message.memoryLimited != null && $Object.hasOwnProperty.call(message, "memoryLimited") && message.memoryLimited !== false)
                     writer.uint32(496).bool(message.memoryLimited);
+                if (message.restoredRevision != null && $Object.hasOwnProperty.call(message, "restoredRevision") && (typeof message.restoredRevision === "object" ? message.restoredRevision.low || message.restoredRevision.high : message.restoredRevision !== 0))
+                    writer.uint32(504).uint64(message.restoredRevision);
                 if (message.certificateValidFromMs != null && $Object.hasOwnProperty.call(message, "certificateValidFromMs") && (typeof message.certificateValidFromMs === "object" ? message.certificateValidFromMs.low || message.certificateValidFromMs.high : message.certificateValidFromMs !== 0))
                     writer.uint32(560).uint64(message.certificateValidFromMs);
                 if (message.unenforced != null && $Object.hasOwnProperty.call(message, "unenforced") && message.unenforced !== false)
@@ -9016,6 +9019,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.memoryLimited = value;
                             else
                                 delete message.memoryLimited;
+                            continue;
+                        }
+                    case 63: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.restoredRevision = value;
+                            else
+                                delete message.restoredRevision;
                             continue;
                         }
                     case 36: {

@@ -134,6 +134,7 @@ const member = part('member', {
   memoryUsedBytes: count('memory that counts against its budget').optional(),
   memoryBudgetBytes: count('its memory budget; 0: none').optional(),
   memoryLimited: flag('this leader rejects writes that add data: members have used up their memory').optional(),
+  restoredRevision: count('at which the cluster was restored or recovered').optional(),
   awaitedMembers: list(z.string(), 'voters that have not joined since a restore on this member').optional(),
   splitMembers: list(z.string(), 'members that run a second cluster after a restore').optional(),
   serviceOutages: list(serviceOutage, 'at most 10 services with a mass expiry or fail-open').optional(),

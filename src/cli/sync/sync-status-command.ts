@@ -42,7 +42,8 @@ export function addStatusCommand(sync: Command, io: CliIo): void {
       );
       if (old.length === 0) return;
       const message = `the copies of ${old.map((each) => each.name).join(', ')} are not kept current`;
-      const hint = 'start the sync or correct its problem; `rollcall sync remove` ends a sync for good';
+      const hint =
+        'start the sync, correct its problem, or wait a minute after a restore; `rollcall sync remove` ends a sync for good';
       throw new CliError(exitCodes.other, message, hint, { reason: 'REGISTRY_FAILED' });
     });
 }

@@ -58,6 +58,7 @@ export function statusOf(sources: StatusSources): ReplicaStatus {
     flushedIndex: state?.flusher.flushedIndex ?? 0,
     firstKeptIndex: core === undefined ? 0 : core.base.index + 1,
     revision: registry?.position.revision ?? 0,
+    restoredRevision: registry?.restored?.revision ?? 0,
     featureLevel: registry?.featureLevel ?? 0,
     levels: sources.levels,
     stateHash: registry?.stateHash() ?? '',

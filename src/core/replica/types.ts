@@ -54,6 +54,8 @@ export interface ReplicaStatus {
   readonly memoryLimited: boolean;
   /** Voters that have not joined since the cluster was restored or recovered on this member. */
   readonly awaitedMembers: readonly string[];
+  /** 0: the cluster was never restored. */
+  readonly restoredRevision: number;
   /** Members that run a second cluster after a restore or recovery. */
   readonly splitMembers: readonly string[];
   /** Why the last scheduled backup failed; '' if it did not. */

@@ -149,6 +149,16 @@ function neededMissing(offered: readonly Choosable[], missing: readonly Choosabl
   return missing.filter((each) => isCallable(each) || (working === 0 && each.missing?.state === 'unchecked'));
 }
 
+/** @param restoredAt The revision at which the cluster was restored, if it was. */
+export function sinceRestore(
+  meta: Readonly<Record<'createRevision' | 'incarnation' | 'leaseId', number>>,
+  restoredAt: number | undefined,
+): Choosable['sinceRestore'] {
+  if (restoredAt === undefined) return undefined;
+  if (meta.incarnation > restoredAt) return meta.createRevision > restoredAt ? 'new' : 'returned';
+  return meta.leaseId === 0 ? undefined : 'restored';
+}
+
 /**
  * Drops restored instances in favour of those in the same route part that have registered since the restore. If only
  * ids from the backup have returned, the backup seems current: restored instances then stay until half have returned,

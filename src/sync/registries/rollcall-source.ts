@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
-import { callableSet, type FailOpen } from '../../domain/routing/callable-set.ts';
+import { callableSet, type FailOpen, sinceRestore } from '../../domain/routing/callable-set.ts';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import { priorities, routingAnswer } from '../../domain/routing/routing.ts';
 import { addressKeyOf } from '../../domain/routing/shared-addresses.ts';
@@ -55,12 +55,14 @@ export class RollcallSource implements Source {
     let kind: SourceUpdate['kind'] = 'events';
     let latest: Confirmed | undefined;
     let former: readonly TrafficPolicy[] | undefined;
+    let restoredAt: number | undefined;
     for await (const batch of watch) {
       if (batch.header.clusterId !== cluster) throw new SyncError('another cluster answers at these addresses');
       if (batch.kind === 'snapshot' || batch.kind === 'reset') {
         for (const name of [...services.keys(), ...missing.services]) changed.add(name);
         services.clear();
         kind = 'list';
+        restoredAt ??= (await this.#client.status({ signal })).restoredRevision;
       }
       apply(batch, services, changed);
       // Combine all queued batches into one update.
@@ -79,7 +81,7 @@ export class RollcallSource implements Source {
         const routed = missing.called(name);
         // Where a registry has one record for an address, the newest registration describes it.
         const newestFirst = [...instances.values()].sort((a, b) => b.incarnation - a.incarnation);
-        const called = calledIds(newestFirst, failOpenIn(policies, name), routed);
+        const called = calledIds(newestFirst, failOpenIn(policies, name), routed, restoredAt);
         return [
           ...newestFirst.map((each) => recordOf(each, called.has(each.id), config.kind === 'consul')),
           ...routed.filter(({ id }) => !instances.has(id)),
@@ -142,10 +144,15 @@ function calledIds(
   instances: readonly Instance[],
   failOpen: FailOpen,
   routed: readonly Original[],
+  restoredAt: number | undefined,
 ): ReadonlySet<string> {
   if (routed.length > 0) return new Set(routed.map(({ id }) => id));
   const set = callableSet(
-    instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main))),
+    instances.flatMap((each) =>
+      each.endpoints
+        .slice(0, 1)
+        .map((main) => ({ ...choosableOf(each, main), sinceRestore: sinceRestore(each, restoredAt) })),
+    ),
     failOpen,
   );
   const targets = routingAnswer(set).filter(({ priority }) => priority === priorities.called);

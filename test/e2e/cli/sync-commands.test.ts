@@ -8,8 +8,11 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { confirmedIn } from '../../../src/domain/sync-status.ts';
 import { Link, linkTimes } from '../../../src/sync/link.ts';
+import type { Remote } from '../../../src/sync/registries/remote-http.ts';
+import { RollcallSource } from '../../../src/sync/registries/rollcall-source.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
+import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 import { readText } from '../../kit/project/project.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { consulOnlyFields } from '../../kit/support/sync/consul-fields.ts';
@@ -365,6 +368,31 @@ describe('rollcall import and export', () => {
     expect(await calledThere('pay')).toEqual(['pay:a@rollcall']);
     await cli(...staging, '--take-over');
     expect(await calledThere('pay')).toEqual([]);
+  });
+
+  it('export no instance of a backup that newer ones have replaced', async () => {
+    const register = (at: string, port: number) =>
+      cli('--server', at, ...`register old --id i${port} --ttl 1h --endpoint main=http://10.0.0.2:${port}`.split(' '));
+    await register(server, 1);
+    await rollcall('snapshot', 'save', scratch.file('backup'));
+    const restored = new ProcessCluster({ directory: scratch.path, members: await planMembers(1) });
+    onTestFinished(() => restored.stop());
+    await cli('snapshot', 'restore', scratch.file('backup'), '--config', scratch.file('a.yaml'));
+    restored.startAll();
+    await restored.leader(50_000);
+    const at = restored.clientAddresses.join();
+    await register(at, 2);
+    expect((await cli('--server', at, 'history', 'old')).stdout).toContain('i2');
+    // The command would get no lock until a minute after the restore.
+    const source = new RollcallClient({ servers: at });
+    onTestFinished(() => source.close());
+    const { clusterId: cluster } = await source.status();
+    const remote = { clock: new ManualClock(), cluster, config: registry({ export: ['old'] }) } as unknown as Remote;
+    const { value } = await new RollcallSource(source, remote).follow(new AbortController().signal).next();
+    expect(value.services.get('old')).toMatchObject([
+      { id: 'i2', status: 'up' },
+      { id: 'i1', status: 'down' },
+    ]);
   });
 
   it('reject the local cluster as the other registry, and name an invalid option', async () => {

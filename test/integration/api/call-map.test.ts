@@ -124,6 +124,14 @@ describe('the service map', () => {
     expect((await map()).arrows).toMatchObject([{ caller: '' }]);
   });
 
+  it('does not name a sync after the service that it imports', async () => {
+    const { double, map } = open();
+    double.register('web-1', { metadata: { 'rollcall-sync': 'consul' } }, { kind: 'ttl', ttlMs: 60_000 });
+    double.callers.addFollowers(() => [{ identity: 'anonymous', origin: 'host:0', target: 'default/pay' }]);
+    double.callers.renewed({ actor: 'anonymous', origin: 'host:0' }, 1);
+    expect((await map()).arrows).toMatchObject([{ caller: '' }]);
+  });
+
   it('needs feature level 8', async () => {
     await expect(open(7).map()).rejects.toThrow('needs feature level 8');
   });

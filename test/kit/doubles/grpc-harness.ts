@@ -73,6 +73,7 @@ export const sampleStatus: ClusterStatus = {
     memoryBudgetBytes: 2 ** 29,
     memoryLimited: false,
     awaitedMembers: [],
+    restoredRevision: 0,
     splitMembers: [],
     backupError: '',
     logBytes: 4_096,

@@ -159,6 +159,7 @@ export class ReplicaDouble implements Replica {
       memoryBudgetBytes: 2 ** 29,
       memoryLimited: false,
       awaitedMembers: [],
+      restoredRevision: 0,
       splitMembers: [],
       backupError: '',
       logBytes: 2,

@@ -1,11 +1,10 @@
-import type { Choosable } from '../../../domain/routing/callable-set.ts';
+import { type Choosable, sinceRestore } from '../../../domain/routing/callable-set.ts';
 import { idHashOf } from '../../../domain/routing/choose-instances.ts';
 import { syncKey } from '../../../domain/instances/copy-marks.ts';
 import { sourceFields } from '../../../domain/instances/registration-source.ts';
 import { addressKeyOf } from '../../../domain/routing/shared-addresses.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import {
-  type InstanceMeta,
   metaOf,
   versionAndZoneOf,
   routeMarkOf,
@@ -79,7 +78,7 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint, restoredAt
     incarnation,
     failure,
     drained,
-    sinceRestore: restoredAt === undefined ? undefined : sinceRestore(meta, restoredAt),
+    sinceRestore: sinceRestore(meta, restoredAt),
     route: routeMarkOf(view),
     warmUpPercent: warmUpMarkOf(view)?.percent,
     addressKey: addressKeyOf(endpoint),
@@ -90,11 +89,6 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint, restoredAt
   };
 }
 
-function sinceRestore(meta: InstanceMeta, restoredAt: number): Candidate['sinceRestore'] {
-  if (meta.incarnation > restoredAt) return meta.createRevision > restoredAt ? 'new' : 'returned';
-  return meta.leaseId === 0 ? undefined : 'restored';
-}
-
 function preferred(
   first: Endpoint | undefined,
   later: Endpoint | undefined,
@@ -103,6 +97,15 @@ function preferred(
   if (first === undefined || later === undefined) return first ?? later;
   const best = prefer.find((protocol) => protocol === first.protocol || protocol === later.protocol);
   return best === undefined || best === first.protocol ? first : later;
+}
+
+/** Whether a sync has made the instance. */
+export function isSyncCopy(view: Uint8Array): boolean {
+  for (const reader = new WireReader(specOf(view)); reader.next(); ) {
+    if (reader.field !== metadataField) reader.skip();
+    else if (marksCopy(reader.bytes())) return true;
+  }
+  return false;
 }
 
 function marksCopy(entry: Uint8Array): boolean {

@@ -9,6 +9,7 @@ import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { CallHistory } from './call-history.ts';
 import { CallWindow } from './call-window.ts';
 import { CallerRecord } from './caller-record.ts';
+import { isSyncCopy } from './candidate.ts';
 import type { CallDigest, Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
 import type { Caller } from '../types.ts';
 
@@ -159,6 +160,10 @@ export class LocalCallers {
       const instances = state.leaseInstances(leaseId, ownInstancesMax + 1);
       const [name, ...others] = new Set(instances.map(serviceTarget));
       if (name === undefined || others.length > 0 || instances.length > ownInstancesMax) return;
+      // A sync is not the service that it imports.
+      const [first] = instances;
+      const view = first && state.view(first.namespace, first.service, first.id);
+      if (view !== undefined && isSyncCopy(view)) return;
       const believed = this.#believed(identity, name);
       if (believed !== '') names.set(`${origin} ${identity}`, believed);
     };
