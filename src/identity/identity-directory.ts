@@ -108,7 +108,8 @@ export class IdentityDirectory {
     for (const name of names) {
       const path = join(this.#path, name);
       await utimes(path, mtime, mtime).catch(async () => {
-        // It belongs to another user, or does not exist yet.
+        // It belongs to another user, or does not exist yet. Writing a key again could undo that user's renewal.
+        if (path !== this.paths.roots) return;
         const text = await readFile(path, 'utf8').catch(() => undefined);
         if (text !== undefined) await this.#replace({ [name]: text });
       });
