@@ -9,6 +9,7 @@ import {
   type Unusable,
 } from './connector.ts';
 import type { ServiceNames } from './names.ts';
+import { originalIn } from './registries/exported-copies.ts';
 import type { LeftOut } from '../domain/sync-status.ts';
 
 const namedMax = 5;
@@ -43,6 +44,8 @@ interface Mirrored {
   readonly stuck: Map<string, RejectedCopy>;
   /** The id of each original's copy, by the original's id. */
   originals: ReadonlyMap<string | undefined, string>;
+  /** The same by `originalIn`, also for copies that are left out. */
+  readonly marked: Map<string, string>;
   created: number;
 }
 
@@ -221,11 +224,10 @@ export class Differences {
   /** Whether the original of an unwanted copy is copied in another way now, for example at another address. */
   isSuperseded(copy: Copy): boolean {
     const { cluster, original, service } = copy;
-    const { originals, present, rejected, removed } = this.#service(service);
+    const { marked, originals, rejected } = this.#service(service);
     // Where the id names the cluster, a take-over cannot change a copy in place, and no drain would reach it.
-    const successor = cluster ? copy.id.replace(cluster, this.#cluster) : copy.id;
-    if (successor !== copy.id && (present.has(successor) || removed.has(successor))) return true;
-    const id = originals.get(original);
+    const successor = cluster === this.#cluster ? undefined : marked.get(originalIn(copy.id) ?? '');
+    const id = successor ?? originals.get(original);
     return id !== undefined && !rejected.has(id);
   }
 
@@ -245,7 +247,7 @@ export class Differences {
   #service(name: string): Mirrored {
     let service = this.#services.get(name);
     if (service === undefined) {
-      const maps = { found: new Map(), wanted: new Map(), present: new Map(), rejected: new Map() };
+      const maps = { found: new Map(), wanted: new Map(), present: new Map(), rejected: new Map(), marked: new Map() };
       service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), originals: new Map(), created: 0 };
       this.#services.set(name, service);
     }
@@ -268,7 +270,10 @@ export class Differences {
       return copies.map((each) => ({ ...each, reason }));
     });
     const wanted = new Map<string, Copy>();
+    service.marked.clear();
     for (const each of first?.copies ?? []) {
+      const original = originalIn(each.id);
+      if (original !== undefined) service.marked.set(original, each.id);
       const known = wanted.get(each.id);
       if (isUnusable(each)) {
         if (each.reason !== '') unusable.push(each);

@@ -41,7 +41,6 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
   ]);
   // Verify the whole backup first, so that nothing is written from a corrupt one.
   const { head } = await contentOf(chunksOf(file, context), file);
-  const namespace = onlyNamespace(context);
   const dryRun = flags.dryRun === true;
   const changes: Change[] = [];
   const counts = { added: 0, changed: 0, unchanged: 0, kept: 0, skipped: 0, refused: 0 };
@@ -76,7 +75,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
       dryRun,
       onStep,
       reason: flags.reason ?? `restored from the backup of revision ${head.revision}`,
-      namespace,
+      namespace: onlyNamespace(context),
       // A prefix for only one kind of record excludes the other kind.
       keys: flags.keys ?? (flags.services === undefined ? '' : undefined),
       services: flags.services ?? (flags.keys === undefined ? '' : undefined),

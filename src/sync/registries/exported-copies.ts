@@ -33,6 +33,11 @@ export function markedId(remote: Remote, { endpoints, id }: Original, fixed: str
   return `${idPrefixOf(remote)}${remote.cluster}~${readable}~${hash.digest('hex').slice(0, 12)}`;
 }
 
+/** The original's id, as far as an id from `markedId` shows it. Undefined for any other id. */
+export function originalIn(id: string): string | undefined {
+  return id.startsWith(`${syncKey}~`) ? id.split('~')[3] : undefined;
+}
+
 /** @param id From `markedId`. */
 export function markedCopy(service: string, id: string, content: string): Copy {
   return { service, id, content, isCallable: true, cluster: id.split('~')[2] ?? '' };

@@ -62,7 +62,7 @@ export class RollcallSource implements Source {
         for (const name of [...services.keys(), ...missing.services]) changed.add(name);
         services.clear();
         kind = 'list';
-        restoredAt ??= (await this.#client.status({ signal })).restoredRevision;
+        restoredAt ??= await this.#restoredAt(batch.to, signal);
       }
       apply(batch, services, changed);
       // Combine all queued batches into one update.
@@ -103,6 +103,13 @@ export class RollcallSource implements Source {
       changed.clear();
       kind = 'events';
     }
+  }
+
+  async #restoredAt(watched: number, signal: AbortSignal): Promise<number | undefined> {
+    const { clusterId, memberId, restoredRevision, revision } = await this.#client.status({ signal });
+    // A member reports its status even while it joins.
+    if (clusterId === this.#remote.cluster && (revision > 0 || watched === 0)) return restoredRevision;
+    throw new SyncError(`member ${memberId} does not have the data of this cluster yet`);
   }
 
   async #failOpenPolicies(

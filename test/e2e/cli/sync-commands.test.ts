@@ -388,8 +388,8 @@ describe('rollcall import and export', () => {
     onTestFinished(() => source.close());
     const { clusterId: cluster } = await source.status();
     const remote = { clock: new ManualClock(), cluster, config: registry({ export: ['old'] }) } as unknown as Remote;
-    const { value } = await new RollcallSource(source, remote).follow(new AbortController().signal).next();
-    expect(value.services.get('old')).toMatchObject([
+    const first = await new RollcallSource(source, remote).follow(new AbortController().signal).next();
+    expect(!first.done && first.value.services.get('old')).toMatchObject([
       { id: 'i2', status: 'up' },
       { id: 'i1', status: 'down' },
     ]);

@@ -15,6 +15,8 @@ import { Owner } from '../../../src/sync/owner.ts';
 import { relistSourceMs, retryMsMax } from '../../../src/sync/source-reader.ts';
 import { ServiceNames } from '../../../src/sync/names.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
+import { markedId } from '../../../src/sync/registries/exported-copies.ts';
+import type { Remote } from '../../../src/sync/registries/remote-http.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
 import { MemoryTarget } from './memory-target.ts';
@@ -25,7 +27,7 @@ const waitMs = 85_000;
 function newsOf(kind: SourceUpdate['kind'], names: readonly string[]): SourceUpdate {
   const services = new Map<string, Original[]>();
   for (const name of names) {
-    const [, service = '', id, mark] = /^([^/]+)(?:\/(\w+)([!*])?)?$/.exec(name) ?? [];
+    const [, service = '', id, mark] = /^([^/]+)(?:\/([\w~-]+)([!*])?)?$/.exec(name) ?? [];
     const metadata = mark === '*' ? { 'rollcall-sync': 'any' } : {};
     const found =
       id === undefined ? [] : [{ id, endpoints: [], metadata, status: mark === '!' ? 'down' : 'up' } as const];
@@ -420,11 +422,14 @@ describe('copies of another cluster', () => {
   });
 
   it('are replaced at once if their ids name the cluster', async () => {
-    const world = new World(['web/former1', 'web/former2'], { cluster: 'former', takesOver: true });
-    await world.start(['web/ours1']);
-    expect(world.target.log).toEqual(['+web/ours1', '-web/former1']);
-    await world.report('web/ours1', 'web/ours2');
-    expect(world.target.names).toEqual(['web/ours1', 'web/ours2']);
+    // As for Dubbo, the hash depends on the cluster too.
+    const copy = (cluster: string, id: string): string =>
+      `web/${markedId({ cluster, config: registry({}) } as Remote, { id, endpoints: [], status: 'up' }, cluster)}`;
+    const world = new World([copy('former', '1'), copy('former', '2')], { cluster: 'former', takesOver: true });
+    await world.start([copy('ours', '1')]);
+    expect(world.target.log).toEqual([`+${copy('ours', '1')}`, `-${copy('former', '1')}`]);
+    await world.report(copy('ours', '1'), copy('ours', '2'));
+    expect(world.target.names).toEqual([copy('ours', '1'), copy('ours', '2')]);
   });
 
   it('are taken over once, and kept until instances have had time to register', async () => {
