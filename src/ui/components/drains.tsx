@@ -42,13 +42,13 @@ const durations = { '': 'Until it is ended', '15m': '15 minutes', '1h': '1 hour'
 /** Previews a drain, makes it, and shows which callers have acknowledged it. */
 export function DrainForm({ children, effects, isWholeHost, names, selector }: DrainFormProps) {
   const [duration, setDuration] = useState('');
-  const { edges, error, value: map } = useEdges(names ?? {}, presentMs);
+  const { edges, trouble, value: map } = useEdges(names ?? {}, presentMs);
   const emptied = effects.filter(({ otherCallable }) => otherCallable === 0).map(nameOf);
   const callersOf = (each: Names): string => {
     const callers = edges
       .filter(({ to }) => to === targetOf(each))
       .map(({ figures, from }) => `${labelOf(from)}${figures ? ` (${rateText(figures.perSecond)})` : ''}`);
-    return listText(callers) || (map ? 'none known' : error ? 'unknown' : '…');
+    return listText(callers) || (map ? 'none known' : trouble ? 'unknown' : '…');
   };
   const force = !names && (emptied.length > 0 || effects.length === 0) ? ['--force'] : [];
   const onSubmit = async (reason: string) => {
