@@ -143,9 +143,13 @@ describe('event streams', () => {
     expect((await again.next()).value).toMatchObject(second);
     await again.return();
     // The revisions of a restored cluster have 16 digits.
-    const elsewhere = eventsOf('config/watch?prefix=web/', `${2 ** 51}-${'0'.repeat(32)}`);
-    expect((await elsewhere.next()).value).toMatchObject({ kind: 'CONFIG_BATCH_KIND_RESET', entries: [{}] });
-    await elsewhere.return();
+    for (const revision of [1, Number.MAX_SAFE_INTEGER]) {
+      const elsewhere = eventsOf('config/watch?prefix=web/', `${revision}-${'0'.repeat(32)}`);
+      expect((await elsewhere.next()).value).toMatchObject({ kind: 'CONFIG_BATCH_KIND_RESET', entries: [{}] });
+      await elsewhere.return();
+    }
+    const inexact = { 'last-event-id': `${2 ** 53}-0` };
+    expect(await get('/api/v1/config/watch', inexact)).toMatchObject([400, { field: 'last-event-id' }]);
   });
 
   it('reject unknown parameters', async () => {
