@@ -101,7 +101,7 @@ export class IdentityDirectory {
     await this.#touch('roots.pem');
   }
 
-  /** gRPC for Java uses a new certificate or new roots only once the files of both have a new time. */
+  /** gRPC for Java reloads only when the modification times of certificate, key and roots have all changed. */
   async #touch(...names: readonly string[]): Promise<void> {
     // The directory has just changed.
     const { mtime } = await stat(this.#path);

@@ -44,7 +44,7 @@ interface Mirrored {
   readonly stuck: Map<string, RejectedCopy>;
   /** The id of each original's copy, by the original's id. */
   originals: ReadonlyMap<string | undefined, string>;
-  /** The same by `originalIn`, also for copies that are left out. */
+  /** The id of each copy, including omitted ones, by the original's id as `originalIn` reads it. */
   readonly marked: Map<string, string>;
   created: number;
 }
@@ -132,7 +132,7 @@ export class Differences {
     for (const name of changed) this.#translate(name, kind === 'events');
   }
 
-  /** Replaces the known target state with these copies. @param cluster The one that writes them from now on. */
+  /** Replaces the known target state with these copies. @param cluster The id of this sync's cluster. */
   read(copies: readonly Copy[], cluster: string = ''): void {
     this.#cluster = cluster;
     for (const { present, rejected, stuck } of this.#services.values()) {

@@ -10,9 +10,10 @@ export function formatDateTime(unixMs: number): string {
   return `${new Date(unixMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 
+const exceptions = 'Roles, credentials, roots and rules for callers still need an administrator.';
 const enforcementTexts: Readonly<Record<Enforcement, string>> = {
-  off: 'Permissions are not enforced: every request is allowed. Roles, credentials, roots and rules for callers still need an administrator.',
-  trial: 'Permissions are in trial mode: every request is allowed, and members log those they would reject.',
+  off: `Permissions are not enforced: requests need no role. ${exceptions}`,
+  trial: `Permissions are in trial mode: members only log the requests that they would reject. ${exceptions}`,
   on: 'Permissions are enforced.',
   unrecognised: 'The cluster reports an enforcement mode that this version does not know.',
 };

@@ -151,7 +151,7 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
 }
 
 const applyHint =
-  'correct the file; `rollcall check FILE` lists all mistakes of format, `rollcall apply --help` has an example';
+  'correct the file; `rollcall check FILE` lists all format errors, `rollcall apply --help` has an example';
 
 /** Builds an error that lists at most one screenful of problems. */
 export function invalidFileError({ problems }: FileError, hint: string): CliError {

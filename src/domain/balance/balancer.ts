@@ -141,7 +141,7 @@ export class Balancer<T extends Target> {
     this.#start = roll();
   }
 
-  /** Replaces the instances to call. @param isWarm Whether one that is new here has had calls by another way. */
+  /** Replaces the instances to call. @param isWarm Whether a new target already had calls in another group. */
   update(targets: readonly T[], nowMs: number, isWarm?: (target: T) => boolean): void {
     // No slow start for the initial targets: the caller is new, not the instances.
     const startOf = (target: T): number =>

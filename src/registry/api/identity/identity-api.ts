@@ -228,7 +228,7 @@ export class IdentityApi {
     return this.#options.replica.state.table(policyTableName);
   }
 
-  /** Until then, older members would not understand this one's requests. */
+  /** Below this level, older members would not understand queries about identities. */
   get #isAvailable(): boolean {
     return levelAllows(this.#options.replica.state.featureLevel, 'identities');
   }
