@@ -4,6 +4,7 @@ import type { Clock } from '../base/clock.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { RollcallClient } from '../client/client.ts';
 import { pause } from '../client/connection/backoff.ts';
+import { linkSignals } from '../client/linked-signal.ts';
 import type { Lock } from '../client/locks/lock-types.ts';
 import type { Logger } from '../daemon/telemetry/logger.ts';
 import type { RegistryConfig } from './config.ts';
@@ -95,7 +96,8 @@ export class Link {
       let lock: Lock | undefined;
       try {
         lock = await lockRegistry(client, this.name, signal);
-        await this.#work(AbortSignal.any([signal, lock.lost]));
+        const ended = linkSignals(signal, lock.lost);
+        await this.#work(ended.signal).finally(ended.unlink);
         if (!signal.aborted) logger.warn({}, 'lost the sync lock; waiting to reacquire it');
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;

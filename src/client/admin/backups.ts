@@ -11,6 +11,7 @@ import type { PooledMember } from '../connection/member-pool.ts';
 import { asBuffer, methods } from '../connection/methods.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
 import { clientLimits } from '../limits.ts';
+import { linkSignals } from '../linked-signal.ts';
 import type { CallOptions } from '../types.ts';
 import type { BackupOptions, BackupPart } from './cluster-types.ts';
 
@@ -34,10 +35,18 @@ export class Backups {
     this.#closed.abort();
   }
 
-  /** Tries each member until one starts sending. No retry after that, since the caller already has partial data. */
   async *read(options: BackupOptions): AsyncGenerator<BackupPart, void, undefined> {
     checkArguments.backup('', options);
-    const ended = AbortSignal.any([this.#closed.signal, ...(options.signal === undefined ? [] : [options.signal])]);
+    const ended = linkSignals(this.#closed.signal, options.signal);
+    try {
+      yield* this.#tryMembers(options, ended.signal);
+    } finally {
+      ended.unlink();
+    }
+  }
+
+  /** Tries each member until one starts sending. No retry after that, since the caller already has partial data. */
+  async *#tryMembers(options: BackupOptions, ended: AbortSignal): AsyncGenerator<BackupPart, void, undefined> {
     const { callTimeoutMs, clock, failFast, onRetry, pool, random } = this.#options;
     const startMs = clock.monotonicMs();
     const useless = new UselessAddresses(pool.size, failFast);

@@ -14,6 +14,7 @@ import { ConfigView } from './config-view.ts';
 import { watchedKeys } from './config-watch.ts';
 import { defaultNamespace, fromHeader, toConsistency } from '../convert.ts';
 import { withWholeNumbers } from '../input-checks.ts';
+import { linkSignals } from '../linked-signal.ts';
 import { clientLimits } from '../limits.ts';
 import type { NewValue } from './schema-check.ts';
 import { withStaleStart } from './stale-start.ts';
@@ -204,7 +205,7 @@ export class ConfigOrders {
     };
     const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void) =>
       this.#watchFromStale(options, {
-        signal: AbortSignal.any([closed, late.signal, ...(signal ? [signal] : [])]),
+        signal: linkSignals(closed, late.signal, signal).signal,
         onDenied,
         onHeard,
         onInterrupted: (error) => (cause = error),
@@ -251,7 +252,7 @@ export class ConfigOrders {
     const query = { namespace, prefix };
     return withStaleStart({
       watch: (ended) => {
-        const signal = options.signal ? AbortSignal.any([options.signal, ended]) : ended;
+        const { signal } = linkSignals(options.signal, ended);
         return this.#watches.open(watchedKeys(query), { ...options, signal });
       },
       listStale: (signal) => this.list({ consistency: 'stale', signal, ...query }),

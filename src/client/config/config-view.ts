@@ -45,7 +45,7 @@ export class ConfigView<T> {
     const view = new ConfigView(clock, options);
     return new Promise((resolve, reject) => {
       view.#settle = { resolve, reject };
-      void inBackground(() => view.#run(follow(view.#ended.signal)));
+      void inBackground(() => view.#run(follow(view.#ended.signal)).finally(() => view.close()));
     });
   }
 

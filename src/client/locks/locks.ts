@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import type { KeepAliveOptions } from '../client-options.ts';
 import type { GrantLeaseOptions, LeaseGranted, RevokeLeaseOptions } from '../types.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -13,6 +12,7 @@ import { HeldLock } from './held-lock.ts';
 import { checkWithin, withWholeNumbers } from '../input-checks.ts';
 import type { LeaseKeeper } from '../leases/lease-keeper.ts';
 import { clientLimits } from '../limits.ts';
+import { linkSignals } from '../linked-signal.ts';
 import type * as types from './lock-types.ts';
 import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
 import { methods } from '../connection/methods.ts';
@@ -45,8 +45,6 @@ export class Locks {
 
   constructor(options: LocksOptions) {
     this.#options = options;
-    // Each waiting call adds a listener, and Node warns above ten.
-    setMaxListeners(0, this.#closed.signal);
   }
 
   /** As RollcallClient.lock. */
@@ -57,7 +55,17 @@ export class Locks {
     checkWithin('ttlMs', ttlMs, clientLimits.sessionTtlMsMin, clientLimits.sessionTtlMsMax);
     if (waitMs !== undefined) checkWithin('waitMs', waitMs, 0, clientLimits.lockWaitMsMax);
     const endMs = this.#options.clock.monotonicMs() + (waitMs ?? Infinity);
-    const ended = signal === undefined ? this.#closed.signal : AbortSignal.any([signal, this.#closed.signal]);
+    const ended = linkSignals(signal, this.#closed.signal);
+    return this.#acquire(name, options, ttlMs, endMs, ended.signal).finally(ended.unlink);
+  }
+
+  async #acquire(
+    name: string,
+    options: types.LockOptions,
+    ttlMs: number,
+    endMs: number,
+    ended: AbortSignal,
+  ): Promise<types.Lock> {
     for (;;) {
       const lock = await this.#open(name, ttlMs, ended);
       let failure: Error | undefined;

@@ -6,6 +6,7 @@ import { isError } from '../../base/is-error.ts';
 import { isClientError, isUnavailable } from '../../domain/balance/retries.ts';
 import { callFailure } from '../../domain/call-failure.ts';
 import type { MutualAgents } from '../identity/mutual-agents.ts';
+import { type LinkedSignal, linkSignals } from '../linked-signal.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
 import type { StreamedBody } from './streamed-body.ts';
 
@@ -82,6 +83,12 @@ function removeRepeatedLength(headers: Record<string, string>): void {
   }
 }
 
+/**
+ * The program's signal also aborts the body, which may be read late or never. The reference is weak, since that signal's
+ * listeners or reason may hold the body.
+ */
+const linkedBodies = new FinalizationRegistry<WeakRef<() => void>>((unlink) => unlink.deref()?.());
+
 /** Sends the call to one instance. */
 export async function attemptAt(server: PickedEndpoint, call: FetchCall): Promise<Attempt> {
   const { body, hostHeader, path, request } = call;
@@ -92,10 +99,12 @@ export async function attemptAt(server: PickedEndpoint, call: FetchCall): Promis
   const onCut = (): void => line?.abort(server.cut?.reason);
   server.cut?.addEventListener('abort', onCut);
   const origins: string[] = [];
+  let linked: LinkedSignal | undefined;
   let attempt: Attempt;
   try {
     const sent = { ...request, dispatcher: dispatcherFor(server, call, shownOrigin, origins) } as RequestInit;
-    if (line) sent.signal = AbortSignal.any([line.signal, request.signal ?? []].flat());
+    linked = line && linkSignals(line.signal, request.signal);
+    if (linked) sent.signal = linked.signal;
     if (body) sent.body = body.open();
     const response = await fetch(shownOrigin + path, sent);
     attempt = { response, failed: isUnavailable(response.status) };
@@ -108,6 +117,8 @@ export async function attemptAt(server: PickedEndpoint, call: FetchCall): Promis
         : { error, redirect, failed: isBlocked || line?.signal.aborted === true || isOfInstance(error, call) };
   }
   server.cut?.removeEventListener('abort', onCut);
+  if (linked && attempt.response?.body) linkedBodies.register(attempt.response.body, new WeakRef(linked.unlink));
+  else linked?.unlink();
   return attempt;
 }
 

@@ -5,6 +5,7 @@ import { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';
 import { checkWithin } from '../input-checks.ts';
+import { linkSignals } from '../linked-signal.ts';
 import type { ListWatchersOptions, WatchersListed, WholeKey } from '../types.ts';
 import type { SessionHoldings } from './session-holdings.ts';
 import { checkReason, keyOf, type OperationParts, type OperationResponse } from './session-operations.ts';
@@ -47,12 +48,13 @@ export async function retire(
   const incarnation = holdings.incarnationOf(key) ?? 0;
   const spec = draining(held);
   const { header } = await send({ kind: 'update', name, spec, incarnation }, remaining());
+  const stopped = linkSignals(signal, ended);
   const unacknowledgedWatchers = await waitForDrain({
     clock,
     timeoutMs: Math.min(drainMs, remainingMs()),
-    signal: signal === undefined ? ended : AbortSignal.any([signal, ended]),
+    signal: stopped.signal,
     countBehind: (over) => countBehind(session, name, header.revision, over),
-  });
+  }).finally(stopped.unlink);
   // A restored instance has the same spec, but a new incarnation.
   const removal = {
     kind: 'deregister',

@@ -1,6 +1,6 @@
 // Three clusters as processes. `eu` wants TLS and a token.
 import { Resolver } from 'node:dns/promises';
-import { once } from 'node:events';
+import { getEventListeners, once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -11,6 +11,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { SystemRandom } from '../../../src/base/system-random.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
 import { Gateway } from '../../../src/gateway/gateway.ts';
+import { collectGarbage, countKept } from '../../kit/support/collect-garbage.ts';
 import { ChattyClient, ChattyService } from '../../kit/support/gateway/chatty-service.ts';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
 import { type Place, soon, startPlace } from '../../kit/support/remote/places.ts';
@@ -116,6 +117,41 @@ describe('a fallback', () => {
     await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
     expect((await percentsOf('web-shop'))?.[0]).toBeGreaterThan(0);
     await expect.poll(async () => (await percentsOf('web-shop'))?.[1], soon).toBeLessThan(60);
+  });
+
+  it("follows a call's signal only as long as its response lives", async () => {
+    const server = createServer((request, response) =>
+      request.url === '/endless' ? response.write('x') : response.end('eu'),
+    );
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => server.close().closeAllConnections());
+    await eu.put('web-feed', (server.address() as AddressInfo).port);
+    await here.run('fallback', 'web-feed', 'eu');
+    const controller = new AbortController();
+    const call = (path: string) => here.client.fetch('web-feed', path, { signal: controller.signal });
+    const listeners = () => {
+      collectGarbage();
+      return getEventListeners(controller.signal, 'abort').length;
+    };
+    await expect.poll(async () => (await call('/')).text(), soon).toBe('eu');
+    await call('/unread').then(() => undefined);
+    await expect.poll(listeners, soon).toBe(0);
+
+    const heldByItsSignal = async () => {
+      const { signal } = new AbortController();
+      const response = await here.client.fetch('web-feed', '/', { signal });
+      signal.addEventListener('abort', () => response.status);
+      await response.text();
+      return new WeakRef(response);
+    };
+    const responses = [await heldByItsSignal()];
+    await expect.poll(() => countKept(responses), soon).toBe(0);
+
+    const reading = (await call('/endless')).text();
+    await idsOf('web-feed');
+    expect(listeners()).toBe(1);
+    controller.abort();
+    await expect(reading).rejects.toMatchObject({ name: 'AbortError' });
   });
 
   it('routes around a partitioned cluster, and keeps its last instances with their age', async () => {

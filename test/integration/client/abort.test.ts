@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
@@ -41,4 +42,17 @@ describe('an aborted signal', () => {
     expect([session.state, keeper.size]).toEqual(['ended', 0]);
     await expect(client.watch({ signal }).next()).resolves.toMatchObject({ done: true });
   });
+});
+
+it.each<[string, (signal: AbortSignal) => Promise<unknown>]>([
+  ['a lock', (signal) => client.lock('jobs', { signal })],
+  ['a settings view', (signal) => client.config.view({ parse: (values) => values, signal })],
+  ['a backup', (signal) => client.cluster.backup({ signal }).next()],
+])('keeps nothing on the signal of %s that has ended', async (_, start) => {
+  const listeners = () => getEventListeners(controller.signal, 'abort').length;
+  const ended = start(controller.signal).catch((error: unknown) => error);
+  await expect.poll(listeners).toBe(1);
+  client.close();
+  expect(await ended).toMatchObject({ reason: 'CLOSED' });
+  await expect.poll(listeners).toBe(0);
 });
