@@ -19,9 +19,14 @@ export class ClusterAge {
   }
 
   get isNew(): boolean {
+    return this.ms < newClusterMs;
+  }
+
+  /** The cluster is at least this old. */
+  get ms(): number {
     const { position, restored } = this.#replica.state;
     // Replicated time does not advance without writes.
     const ageMs = position.replicatedTimeMs - (restored?.replicatedTimeMs ?? 0);
-    return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs) < newClusterMs;
+    return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs);
   }
 }

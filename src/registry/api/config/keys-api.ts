@@ -41,6 +41,7 @@ import { needFeature } from '../caught-up.ts';
 import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
 import { checkKey, checkKeyLevel, checkKeyPrefix, checkKeyLimit, checkKeyValue } from './key-checks.ts';
 import { untilFresh } from '../fresh-state.ts';
+import { ClusterAge } from '../cluster-age.ts';
 import { restoredPauseMs } from '../locks/locks-api.ts';
 import { retried, type RetriedWrites } from '../retried-writes.ts';
 import { visibleRecords } from '../visible-records.ts';
@@ -78,9 +79,11 @@ const freedMsMax = 5_000;
 /** Consul-style key operations, and the sessions that lock keys. */
 export class KeysApi {
   readonly #options: KeysApiOptions;
+  readonly #age: ClusterAge;
 
   constructor(options: KeysApiOptions) {
     this.#options = options;
+    this.#age = new ClusterAge(options.replica, options.clock);
     options.access.permit(sessionPermissions);
   }
 
@@ -106,7 +109,7 @@ export class KeysApi {
     const command: StepsCommand = {
       kind: 'steps',
       namespace,
-      locksFromMs: restored === undefined ? 0 : restored.replicatedTimeMs + restoredPauseMs,
+      locksFromMs: restored && this.#age.ms < restoredPauseMs ? restored.replicatedTimeMs + restoredPauseMs : 0,
       revisionMin: restored?.revision ?? 0,
       steps,
     };

@@ -30,6 +30,7 @@ import { checkOwner, writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { ClusterAge } from '../cluster-age.ts';
 import { readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import type {
   ListedLock,
@@ -129,9 +130,11 @@ export class LockWaiters implements QuotaUsage {
 export class LocksApi {
   readonly #options: LocksApiOptions;
   readonly #waiters: LockWaiters;
+  readonly #age: ClusterAge;
 
   constructor(options: LocksApiOptions) {
     this.#options = options;
+    this.#age = new ClusterAge(options.replica, options.clock);
     this.#waiters = new LockWaiters(lockLimits.waitersMax, () => options.replica.state, options.clock);
     options.quotas.add('lock_waiters', this.#waiters);
   }
@@ -212,18 +215,11 @@ export class LocksApi {
     return this.#options.replica.state.table(lockTableName);
   }
 
-  /**
-   * Waits out the pause after a restore, when a lock may only look free because the backup is old. Replicated time does
-   * not advance while the cluster is idle, so the local clock also limits the wait.
-   */
+  /** Waits out the pause after a restore, when a lock may only look free because the backup is old. */
   async #untilGivenAgain({ name }: LockRequest, endMs: number, ended: AbortSignal): Promise<void> {
     const { clock, replica } = this.#options;
-    const latestMs = clock.monotonicMs() + restoredPauseMs;
-    for (;;) {
-      const { position, restored } = replica.state;
-      if (restored === undefined) return;
-      const pauseMs = restored.replicatedTimeMs + restoredPauseMs - position.replicatedTimeMs;
-      const leftMs = Math.min(pauseMs, latestMs - clock.monotonicMs());
+    while (replica.state.restored !== undefined) {
+      const leftMs = restoredPauseMs - this.#age.ms;
       if (leftMs <= 0) return;
       const waitMs = Math.min(leftMs, lookMs, endMs - clock.monotonicMs());
       if (waitMs <= 0) {
