@@ -69,9 +69,9 @@ import { WatchStream } from './watch/watch-stream.ts';
 export type { ClientOptions, KeepAliveOptions };
 
 /**
- * Talks to a cluster. Calls may run at the same time, and reject only with ClientError. Reads and writes are retried
- * until the deadline: members recognise a repeated write by its request id. Nothing is connected before the first call,
- * and a second after `close()`, nothing is open.
+ * Talks to a cluster. Calls may run at the same time, and all but `fetch` reject only with ClientError. Reads and
+ * writes are retried until the deadline: members recognise a repeated write by its request id. No member is connected
+ * before the first call, or a second after `close()`.
  */
 export class RollcallClient {
   /** Membership, leadership and backups. */
@@ -461,8 +461,8 @@ export class RollcallClient {
   }
 
   /**
-   * Ends calls (CLOSED), watches and keepers, abandons sessions, and closes all connections. Leases and sessions that
-   * were not closed before expire with their time to live.
+   * Ends calls (CLOSED), watches and keepers, abandons sessions, and disconnects from the members. Open leases and
+   * sessions expire with their time to live. A `fetch` that has its instance continues: end it with its signal.
    */
   close(): void {
     if (this.#closing.signal.aborted) return;

@@ -4,7 +4,7 @@ import type { RouteMark } from '../domain/routing/route-parts.ts';
 
 /** Options that every method accepts. */
 export interface CallOptions {
-  /** Ends the call, which rejects with CANCELLED; closes what the method has opened. */
+  /** Ends a call with CANCELLED. A watch, view, session or keeper ends as it does by `close`. */
   readonly signal?: AbortSignal | undefined;
 }
 

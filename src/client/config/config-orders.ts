@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { isError } from '../../base/is-error.ts';
 import type { Random } from '../../base/random.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import { SourceOrders } from '../admin/source-orders.ts';
@@ -19,6 +20,7 @@ import { clientLimits } from '../limits.ts';
 import type { NewValue } from './schema-check.ts';
 import { withStaleStart } from './stale-start.ts';
 import { startTimer } from '../start-timer.ts';
+import { interruptible } from '../watch/interruptible.ts';
 import { type FollowOptions, TableWatches, type TableWatchesOptions } from '../watch/table-watch.ts';
 import type { ReadOptions } from '../types.ts';
 
@@ -178,8 +180,12 @@ export class ConfigOrders {
    */
   watch(options: types.WatchConfigOptions = {}): AsyncIterableIterator<types.ConfigChange> {
     checkArguments.watchConfig('', options);
-    if (options.allowStale) return this.#watchFromStale(options, options);
-    return this.#watches.open(watchedKeys(this.#scoped(options)), options);
+    const { allowStale, namespace, onDenied, onInterrupted, prefix } = this.#scoped(options);
+    const keys = { namespace, prefix };
+    return interruptible((signal) => {
+      const follow = { onDenied, onInterrupted, signal };
+      return allowStale ? this.#watchFromStale(keys, follow) : this.#watches.open(watchedKeys(keys), follow);
+    }, options.signal);
   }
 
   /**
@@ -197,11 +203,16 @@ export class ConfigOrders {
       fail: (error) => late.abort(error),
     });
     let isOpen = false;
+    const warn = (error: unknown): void =>
+      this.#defaults?.warn(
+        `keeping the last settings under "${prefix}": ${isError(error) ? error.message : String(error)}`,
+      );
+    const onFailed = (error: Error): void => (options.onFailed ? options.onFailed(error) : warn(error));
     const onDenied = (error: ClientError): void => {
       if (isOpen && options.onDenied) return options.onDenied(error);
       // Released programs open a new view in `onFailed`.
       if (!isOpen || options.onFailed) throw error;
-      this.#defaults?.warn(`keeping the last settings under "${prefix}": ${error.message}`);
+      warn(error);
     };
     const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void) =>
       this.#watchFromStale(options, {
@@ -211,11 +222,7 @@ export class ConfigOrders {
         onInterrupted: (error) => (cause = error),
       });
     try {
-      const view = await ConfigView.open(
-        follow,
-        this.#clock,
-        instance === options.instance ? options : { ...options, instance },
-      );
+      const view = await ConfigView.open(follow, this.#clock, { instance, onFailed, parse: options.parse, prefix });
       isOpen = true;
       return view;
     } catch (error) {

@@ -151,9 +151,9 @@ export interface ViewConfigOptions<T> extends CallOptions {
   readonly prefix?: string | undefined;
   /** This instance's id; default: the client's. Without one, the view ignores gradual releases. */
   readonly instance?: string | undefined;
-  /** Converts the values, keyed without the prefix, to the program's settings. Throws if they are invalid. */
+  /** Converts the values, keyed without the prefix, to the program's settings. Throws if they are invalid. Not awaited. */
   readonly parse: (values: Readonly<Record<string, string>>) => T;
-  /** Called if `parse` throws after a change, or the watch fails permanently. The last values are kept. */
+  /** Called if `parse` throws after a change, or the watch fails permanently. The last values stay. Default: a warning. */
   readonly onFailed?: ((error: Error) => void) | undefined;
   /**
    * Called once when the members begin to deny an open view, which then tries again every 10 s. Default: a warning; but

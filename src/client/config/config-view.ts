@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
+import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import { valuesFor } from './config-release.ts';
+import { isPlainData } from './plain-data.ts';
 import { isSchemaKey } from './schema-check.ts';
 import type { ConfigChange, ConfigEntry, ViewConfigOptions } from './config-types.ts';
 import { inBackground } from '../tracing/background.ts';
@@ -21,6 +23,8 @@ export class ConfigView<T> {
   readonly #ended = new AbortController();
   #settle: { readonly resolve: (view: ConfigView<T>) => void; readonly reject: (error: Error) => void } | undefined;
   #present: { readonly value: T } | undefined;
+  /** The input of the last successful `parse`. */
+  #texts: ReadonlyMap<string, string> | undefined;
   /** The time of the last response, and of the last one that the values reflect. */
   #heardMs = 0;
   #asOfMs = 0;
@@ -95,9 +99,12 @@ export class ConfigView<T> {
 
   #take({ entries, provisional }: ConfigChange): void {
     const before = this.#present;
+    const { parse } = this.#options;
+    let texts: ReadonlyMap<string, string>;
     let value: T;
     try {
-      value = this.#parsed(entries);
+      texts = this.#textsOf(entries);
+      value = parse(Object.fromEntries(texts));
       this.#isBehind = false;
       this.#asOfMs = this.#heardMs;
     } catch (error) {
@@ -106,24 +113,31 @@ export class ConfigView<T> {
       if (!provisional) this.#failed(error as Error);
       return;
     }
-    if (before !== undefined && isDeepStrictEqual(before.value, value)) return;
+    const looksSame = before !== undefined && isDeepStrictEqual(before.value, value);
+    const isSame = looksSame && (isPlainData(value) || isDeepStrictEqual(this.#texts, texts));
+    this.#texts = texts;
+    if (isSame) return;
     this.#present = { value };
     this.#settle?.resolve(this);
     this.#settle = undefined;
-    if (before !== undefined) for (const listener of this.#listeners) listener(value, before.value);
+    if (before === undefined) return;
+    // A copy, since a listener may subscribe again.
+    for (const listener of Array.from(this.#listeners)) {
+      if (this.#listeners.has(listener)) callListener(() => listener(value, before.value));
+    }
   }
 
-  #parsed(entries: ReadonlyMap<string, ConfigEntry>): T {
-    const { instance, parse, prefix = '' } = this.#options;
+  #textsOf(entries: ReadonlyMap<string, ConfigEntry>): ReadonlyMap<string, string> {
+    const { instance, prefix = '' } = this.#options;
     const values = valuesFor(entries.values(), instance);
     const settings = [...values].filter(([key]) => key.startsWith(prefix) && !isSchemaKey(key));
-    return parse(Object.fromEntries(settings.map(([key, { text }]) => [key.slice(prefix.length), text])));
+    return new Map(settings.map(([key, { text }]) => [key.slice(prefix.length), text]));
   }
 
   /** Keeps the last valid values. If there are none, opening the view fails. */
   #failed(error: Error): void {
     if (this.#settle === undefined) {
-      this.#options.onFailed?.(error);
+      callListener(() => this.#options.onFailed?.(error));
       return;
     }
     this.#settle.reject(error);

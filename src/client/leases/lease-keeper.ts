@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { backoffMs } from '../connection/backoff.ts';
+import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import { LeaseSchedule } from './lease-schedule.ts';
 import { clientLimits } from '../limits.ts';
@@ -78,7 +79,7 @@ export class LeaseKeeper {
       },
       failed: (error) => {
         this.#stream.retry(error);
-        options.onTrouble?.(error);
+        callListener(() => options.onTrouble?.(error));
       },
       remainingMs: () => (this.#inFlight[0]?.sentMs ?? Infinity) + this.#timeoutMs - options.clock.monotonicMs(),
       timedOut: () => `did not answer a renewal within ${Math.round(this.#timeoutMs)} ms`,
@@ -203,7 +204,7 @@ export class LeaseKeeper {
     const error = new ClientError('UNAVAILABLE', 'NO_LEADER', message, { address: connection.member.address });
     // Perhaps only this member has lost contact with the others.
     if (this.#options.pool.size > 1) this.#stream.fail(connection, error);
-    else this.#options.onTrouble?.(error);
+    else callListener(() => this.#options.onTrouble?.(error));
   }
 
   #renewed(leaseId: number, lease: Lease, sentMs: number, ttlMs: number): void {
@@ -214,7 +215,7 @@ export class LeaseKeeper {
     this.#ttlMsMin = Math.min(this.#ttlMsMin, ttlMs);
     const waitedMs = this.#options.clock.monotonicMs() - sentMs;
     this.#schedule.put(leaseId, Math.max(0, ttlMs / 3 - waitedMs), ttlMs / 24);
-    this.#options.onRenewed?.(leaseId, ttlMs);
+    callListener(() => this.#options.onRenewed?.(leaseId, ttlMs));
   }
 
   #retry(leaseId: number, lease: Lease): void {
@@ -224,6 +225,6 @@ export class LeaseKeeper {
 
   #lost(leaseId: number): void {
     this.remove(leaseId);
-    this.#options.onLost?.(leaseId);
+    callListener(() => this.#options.onLost?.(leaseId));
   }
 }

@@ -9,6 +9,8 @@ export interface LockOptions extends CallOptions {
   readonly waitMs?: number | undefined;
   /** Shown to others, such as the name of the host; at most 256 bytes. */
   readonly reason?: string | undefined;
+  /** Ends the wait, which rejects with CANCELLED. A granted lock stays held until `unlock`. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A lock that this process holds. */

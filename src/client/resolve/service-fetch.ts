@@ -15,6 +15,25 @@ import { StreamedBody } from './streamed-body.ts';
 const namedInstancesMax = 10_000;
 /** A server that chooses its certificate by name has a placeholder for other names, or ends the handshake. */
 const otherNameMayHelp = /ALTNAME_INVALID|SELF_SIGNED|^UNABLE_TO_|_ALERT_|UNRECOGNIZED_NAME/;
+const optionNames = [
+  'body',
+  'cache',
+  'credentials',
+  'dispatcher',
+  'duplex',
+  'headers',
+  'hostHeader',
+  'integrity',
+  'keepalive',
+  'key',
+  'method',
+  'mode',
+  'redirect',
+  'referrer',
+  'referrerPolicy',
+  'serverName',
+  'signal',
+];
 
 /** Calls one service over HTTP. Retries a failed request on another instance if that is safe. */
 export class ServiceFetch {
@@ -29,7 +48,8 @@ export class ServiceFetch {
     this.#nameOf = nameOf;
   }
 
-  async call(path: string, { hostHeader, key, serverName, ...init }: FetchOptions): Promise<Response> {
+  async call(path: string, options: FetchOptions): Promise<Response> {
+    const { hostHeader, key, serverName, ...init } = withInherited(options);
     if (typeof path !== 'string' || !path.startsWith('/')) throw ClientError.invalidField('path', 'must begin with /');
     checkName('hostHeader', hostHeader, /^(?:[\w.-]+|\[[\da-f:]+\])(?::\d{1,5})?$/i);
     checkName('serverName', serverName, /^(?![\d.]+$)[\w.-]+$/);
@@ -99,6 +119,13 @@ export class ServiceFetch {
     else this.#named.add(place);
     return second;
   }
+}
+
+/** `fetch` also reads inherited options, and a `Request` has no others. */
+function withInherited(options: FetchOptions): FetchOptions {
+  if (Object.getPrototypeOf(options) === Object.prototype) return options;
+  const inherited = optionNames.filter((name) => name in Object(options));
+  return { ...options, ...Object.fromEntries(inherited.map((name) => [name, Reflect.get(options, name)])) };
 }
 
 function addHeaders(request: RequestInit, added: Record<string, string>): void {

@@ -6,6 +6,7 @@ import type { Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../domain/routing/fallback.ts';
 import { priorities } from '../../domain/routing/routing.ts';
 import { checkArguments } from '../arguments.ts';
+import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import { defaultNamespace } from '../convert.ts';
 import { KeptTargets } from '../follow/kept-targets.ts';
@@ -100,7 +101,7 @@ export class ServiceResolver {
     });
     // Callers that do not use `ready` get the failure by `pick`.
     this.#ready.catch(() => undefined);
-    this.security = new CallSecurity(service, parts.identity, () => options.onChange?.());
+    this.security = new CallSecurity(service, parts.identity, () => callListener(() => options.onChange?.()));
     try {
       this.#feed.start();
     } catch (error) {
@@ -117,7 +118,10 @@ export class ServiceResolver {
     if (signal?.aborted === true) this.close();
   }
 
-  /** Resolves once the instances are known. Rejects with ClientError if the query fails, or after `startTimeoutMs`. */
+  /**
+   * Resolves once the instances are known. Rejects with ClientError if the query fails, the resolver is closed first, or
+   * after `startTimeoutMs`.
+   */
   ready(): Promise<void> {
     return this.#answer === undefined ? this.#ready : Promise.resolve();
   }
@@ -350,7 +354,9 @@ export class ServiceResolver {
   close(): void {
     if (this.#meter !== undefined && !this.#closed) this.#meter.users -= 1;
     this.#closed = true;
-    this.#options.signal?.removeEventListener('abort', this.#close);
+    const { signal } = this.#options;
+    signal?.removeEventListener('abort', this.#close);
+    this.#settle?.reject(signal?.aborted ? ClientError.cancelled(signal) : ClientError.closed('the resolver'));
     this.#startTimer.cancel();
     this.#kept.close();
     this.security.close();
@@ -392,13 +398,13 @@ export class ServiceResolver {
     if (this.#closed) return;
     // Keep the previous cache file until the new cluster knows the kept targets.
     if (this.#answer !== undefined && !isKeeping) this.#feed.save(this.#answer);
-    this.#options.onChange?.();
+    callListener(() => this.#options.onChange?.());
   }
 
   #failed(error: ClientError): void {
+    this.#settle?.reject(error);
     if (error.reason === 'CLOSED') return this.close();
     this.#startTimer.cancel();
-    this.#settle?.reject(error);
-    this.#options.onFailed?.(error);
+    callListener(() => this.#options.onFailed?.(error));
   }
 }

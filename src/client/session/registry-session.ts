@@ -3,6 +3,7 @@ import type { Timer } from '../../base/clock.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
 import type { ClientDefaults } from '../client-defaults.ts';
+import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import { fromHeader, fromKey } from '../convert.ts';
 import { checkWithin } from '../input-checks.ts';
@@ -404,12 +405,12 @@ export class RegistrySession implements session.Session {
     while (this.#notifications.length > 0) {
       const notifications = this.#notifications;
       this.#notifications = [];
-      for (const report of notifications) report();
+      for (const report of notifications) callListener(report);
     }
     const { state } = this;
     if (state === this.#notifiedState) return;
     this.#notifiedState = state;
-    this.#listener.onState?.(state);
+    callListener(() => this.#listener.onState?.(state));
   }
 
   #end(error: ClientError | undefined): void {
@@ -430,7 +431,7 @@ export class RegistrySession implements session.Session {
     else closing?.reject(error);
     this.#options.onGone(this);
     this.#report();
-    this.#listener.onEnded?.(error);
+    callListener(() => this.#listener.onEnded?.(error));
   }
 }
 

@@ -30,7 +30,7 @@ export interface Restored {
   readonly lost: number;
 }
 
-/** The events of a session. Listeners must not throw; they may call the session. */
+/** The events of a session. Listeners may call the session. */
 export interface SessionListener {
   /** Called after each change of the session's `state`. */
   readonly onState?: ((state: SessionState) => void) | undefined;

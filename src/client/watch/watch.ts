@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { applyBatch, BatchQueue } from './batch-queue.ts';
+import { callListener } from '../call-listener.ts';
 import { ClientError, tellsMore } from '../client-error.ts';
 import { defaultNamespace, fromEvent, fromHeader, toConsistency, toFilter } from '../convert.ts';
 import { clientLimits } from '../limits.ts';
@@ -293,7 +294,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch> {
   interrupted(error: ClientError): void {
     this.#parts = [];
     if (tellsMore(error, this.#lastTrouble)) this.#lastTrouble = error;
-    this.#options.onInterrupted?.(error);
+    callListener(() => this.#options.onInterrupted?.(error));
   }
 
   /**

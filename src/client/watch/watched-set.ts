@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { instanceKey, keyOfInstance } from './batch-queue.ts';
+import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import type { Instance, InstanceKey, SetChange, WatchBatch, WatchedSetOptions } from '../types.ts';
 import type { Watch } from './watch.ts';
@@ -111,7 +112,7 @@ export class WatchedSet {
     if (batch.hasFallbacks) this.#listener.onFallbacks?.();
     this.#settle?.resolve();
     this.#settle = undefined;
-    if (changes.length > 0) this.#listener.onChange?.(changes);
+    if (changes.length > 0) callListener(() => this.#listener.onChange?.(changes));
     else if (isNewCluster) this.onClusterChange?.();
   }
 }

@@ -79,3 +79,31 @@ it('a registry that cannot write drops its connections, and stop reports why', (
     console.log(code, failure?.message.includes('could not open: ENOENT'));`;
   expect(outcomeOf('module', text)).toEqual({ status: 0, stdout: 'UNAVAILABLE true\n', stderr: '' });
 });
+
+it("a program that handles its listeners' exceptions gets later events", () => {
+  const text = `
+    import { setTimeout as sleep } from 'node:timers/promises';
+    import { RollcallClient } from 'rollcall';
+    import { startRegistry } from 'rollcall/testkit';
+    const thrown = new Set();
+    process.on('unhandledRejection', (name) => thrown.add(name));
+    const failing = (name) => () => { throw name; };
+    const registry = await startRegistry();
+    const client = new RollcallClient({ servers: registry.address });
+    const view = await client.config.view({ parse: ({ count }) => Number(count) });
+    view.onChange(failing('view'));
+    const set = client.watchSet({ service: 'web', onChange: failing('set') });
+    const resolver = client.resolver('web', { onChange: failing('resolver') });
+    const session = client.openSession({ onState: failing('session') });
+    const keeper = client.keepAlive({ leaseIds: [998, 999], onLost: failing('keeper') });
+    for (const count of [1, 2]) {
+      await client.config.put('count', String(count));
+      await session.register({ service: 'web', id: 'web-' + count, endpoints: [{ address: '127.0.0.1', port: count }] });
+      while ([view.get(), set.instances.size, resolver.endpoints.length].some((n) => n !== count)) await sleep(10);
+    }
+    while (keeper.size > 0) await sleep(10);
+    client.close();
+    await registry.stop();
+    console.log([...thrown].sort().join());`;
+  expect(outcomeOf('module', text)).toEqual({ status: 0, stdout: 'keeper,resolver,session,set,view\n', stderr: '' });
+});

@@ -18,6 +18,7 @@ describe('an aborted signal', () => {
       client.discover({ service: 'web', signal }),
       client.discoverStream({ service: 'web', signal }),
       client.register({ instance: { service: 'web', endpoints: [{ port: 1 }] }, lifetime: { ttlMs: 1_000 }, signal }),
+      client.resolver('web', { signal }).ready(),
       client.cluster.members({ signal }),
       client.openSession().deregister({ service: 'web', id: 'web-1' }, { signal }),
     ].map((call) => call.catch((error: unknown) => error));
@@ -47,6 +48,8 @@ describe('an aborted signal', () => {
 it.each<[string, (signal: AbortSignal) => Promise<unknown>]>([
   ['a lock', (signal) => client.lock('jobs', { signal })],
   ['a settings view', (signal) => client.config.view({ parse: (values) => values, signal })],
+  ['a resolver', (signal) => client.resolver('web', { signal }).ready()],
+  ['a first fetch', (signal) => client.fetch('web', '/', { signal })],
   ['a backup', (signal) => client.cluster.backup({ signal }).next()],
 ])('keeps nothing on the signal of %s that has ended', async (_, start) => {
   const listeners = () => getEventListeners(controller.signal, 'abort').length;
@@ -55,4 +58,21 @@ it.each<[string, (signal: AbortSignal) => Promise<unknown>]>([
   client.close();
   expect(await ended).toMatchObject({ reason: 'CLOSED' });
   await expect.poll(listeners).toBe(0);
+});
+
+it('ends the wait for a resolver that is closed', async () => {
+  const resolver = client.resolver('web');
+  const ready = resolver.ready();
+  resolver.close();
+  await expect(ready).rejects.toMatchObject({ reason: 'CLOSED' });
+});
+
+it.each([false, true])('ends a waiting settings watch by return or throw (allowStale: %s)', async (allowStale) => {
+  const open = () => client.config.watch({ allowStale, signal: controller.signal });
+  const [returned, thrown] = [open(), open()];
+  const waiting = Promise.all([returned.next(), thrown.next()]);
+  await returned.return?.();
+  await expect(thrown.throw?.(new Error('stop'))).rejects.toThrow('stop');
+  expect(await waiting).toMatchObject([{ done: true }, { done: true }]);
+  expect(getEventListeners(controller.signal, 'abort')).toEqual([]);
 });

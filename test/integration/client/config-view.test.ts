@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
@@ -80,4 +80,48 @@ it('keeps the last valid values, and fails to open without any', async () => {
 
 it('rejects if aborted before the initial values', async () => {
   await expect(client.config.view({ parse, signal: AbortSignal.abort() })).rejects.toMatchObject({ reason: 'CLOSED' });
+});
+
+it('gives a change to no listener that another one has just added or removed', async () => {
+  const view = await client.config.view({ prefix: 'again/', parse });
+  const [added, removed] = [vi.fn<() => void>(), vi.fn<() => void>()];
+  view.onChange(() => {
+    view.onChange(added);
+    remove();
+  });
+  const remove = view.onChange(removed);
+  await client.config.put('again/retries', '2');
+  await until(() => view.get().retries === 2, 'the new value');
+  expect([added.mock.calls, removed.mock.calls]).toEqual([[], []]);
+});
+
+it('follows values that are kept in private fields', async () => {
+  class Secret {
+    readonly #text: string;
+    constructor(text = '') {
+      this.#text = text;
+    }
+    reveal() {
+      return this.#text;
+    }
+  }
+  const view = await client.config.view({ prefix: 'private/', parse: ({ key }) => ({ keys: [new Secret(key)] }) });
+  const seen: unknown[] = [];
+  view.onChange(({ keys }) => seen.push(keys[0]?.reveal()));
+  await client.config.put('private/key', 'a');
+  await until(() => seen.includes('a'), 'the first value');
+  await client.config.put('private/key', 'a', { flags: 1 });
+  await client.config.put('private/key', 'b');
+  await until(() => seen.includes('b'), 'the second value');
+  expect(seen).toEqual(['a', 'b']);
+});
+
+it('warns of an invalid value without onFailed', async () => {
+  const warnings: string[] = [];
+  const own = new RollcallClient({ servers: registry.address, onWarning: (message) => warnings.push(message) });
+  onTestFinished(() => own.close());
+  await own.config.view({ prefix: 'invalid/', parse });
+  await own.config.put('invalid/retries', 'many');
+  await until(() => warnings.length > 0, 'the warning');
+  expect(warnings).toEqual(['keeping the last settings under "invalid/": retries is "many"']);
 });

@@ -46,6 +46,19 @@ describe('an HTTP request to a service', () => {
     expect(failed).toEqual([`${dead}`]);
   });
 
+  it('takes its options from a Request', async () => {
+    const echo = await serve((request, response) => {
+      response.write(`${request.method} ${request.url} ${request.headers.from} `);
+      request.pipe(response);
+    });
+    const { fetch } = serviceAt(await closedPort(), echo);
+    const send = async (init: RequestInit) =>
+      (await fetch.call('/new', new Request('http://127.0.0.1/old', { headers: { from: 'shop' }, ...init }))).text();
+    expect(await send({ method: 'POST', body: 'pay' })).toBe('POST /new shop pay');
+    expect(await send({})).toBe('GET /new shop ');
+    await expect(send({ signal: AbortSignal.abort() })).rejects.toMatchObject({ name: 'AbortError' });
+  });
+
   it('may have its own Content-Length', async () => {
     const { failed, fetch } = serviceAt(await serve((request, response) => request.pipe(response)));
     const post = (length: string) =>
