@@ -7,9 +7,10 @@ import { LocksApi, restoredPauseMs } from '../../../src/registry/api/locks/locks
 import { RetriedWrites } from '../../../src/registry/api/retried-writes.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 
-it('grants locks a minute after a restore, even if replicated time stood still', async () => {
+async function restoredMember() {
   const { replica } = new ConfigDouble();
   const { clock, driver, state } = replica;
   driver.raiseLevel(9);
@@ -30,7 +31,11 @@ it('grants locks a minute after a restore, even if replicated time stood still',
     locks.lock({ namespace, name: 'job', leaseId, reason: '', waitMs: 0 }, caller, new AbortController().signal);
   const step = { kind: 'lock', key: 'job', value: new Uint8Array(), flags: 0, leaseId } as const;
   const lockKey = async () => (await keys.make({ namespace, steps: [step] }, caller)).failures;
+  return { clock, lock, lockKey, replica, state };
+}
 
+it('grants locks a minute after a restore, even if replicated time stood still', async () => {
+  const { clock, lock, lockKey, state } = await restoredMember();
   clock.advance(restoredPauseMs - 1);
   await expect(lock()).rejects.toThrow('restored a moment ago');
   expect(await lockKey()).toHaveLength(1);
@@ -39,4 +44,13 @@ it('grants locks a minute after a restore, even if replicated time stood still',
   await expect(lock()).resolves.toHaveProperty('fence');
   expect(await lockKey()).toEqual([]);
   expect(state.position.replicatedTimeMs).toBeLessThan(restoredPauseMs);
+});
+
+it('grants no lock in that minute to a request that arrives before the snapshot', async () => {
+  const { lock, lockKey, replica } = await restoredMember();
+  const empty = vi.spyOn(replica, 'state', 'get').mockReturnValue(new ReplicaDouble().state);
+  vi.spyOn(replica, 'readBarrier').mockImplementation(() => Promise.resolve().then(() => empty.mockRestore()));
+  const [failures, error] = await Promise.all([lockKey(), lock().catch(String)]);
+  expect(failures).toHaveLength(1);
+  expect(error).toContain('restored a moment ago');
 });

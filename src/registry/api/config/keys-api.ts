@@ -105,14 +105,6 @@ export class KeysApi {
   async #make({ namespace, steps }: StepsRequest, caller: Caller): Promise<StepsResponse> {
     checkSteps(steps);
     const { access, admission, replica } = this.#options;
-    const { restored } = replica.state;
-    const command: StepsCommand = {
-      kind: 'steps',
-      namespace,
-      locksFromMs: restored && this.#age.ms < restoredPauseMs ? restored.replicatedTimeMs + restoredPauseMs : 0,
-      revisionMin: restored?.revision ?? 0,
-      steps,
-    };
     const reads = targetsOf(namespace, steps.filter(isReadStep));
     const writes = targetsOf(
       namespace,
@@ -123,7 +115,10 @@ export class KeysApi {
         await untilFresh(replica, { consistency: 'linearizable', minRevision: 0 });
         checkCredential(access, caller);
         access.check('ConfigGet', caller, () => reads);
-        return { ...readSteps(this.#table, command), revision: replica.state.position.revision };
+        return {
+          ...readSteps(this.#table, this.#commandOf(namespace, steps)),
+          revision: replica.state.position.revision,
+        };
       });
     }
     const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
@@ -138,7 +133,21 @@ export class KeysApi {
       target: others.length === 0 ? first : `${first} and ${others.length} more`,
     };
     for (const step of steps) if (step.kind === 'lock') await this.#checkSessionOwner(step.leaseId, caller);
+    await needFeature(replica, 'key', 'key-sessions');
+    const command = this.#commandOf(namespace, steps);
     return (await this.#excessBelowLevel9(command, caller, subject)) ?? this.#write(command, caller, subject);
+  }
+
+  /** Catch up first: the empty state of a joining member knows of no restore. */
+  #commandOf(namespace: string, steps: readonly KeyStep[]): StepsCommand {
+    const { restored } = this.#options.replica.state;
+    return {
+      kind: 'steps',
+      namespace,
+      locksFromMs: restored && this.#age.ms < restoredPauseMs ? restored.replicatedTimeMs + restoredPauseMs : 0,
+      revisionMin: restored?.revision ?? 0,
+      steps,
+    };
   }
 
   async #checkSessionOwner(leaseId: number, caller: Caller): Promise<void> {
@@ -245,7 +254,6 @@ export class KeysApi {
 
   async #write(command: KeyCommand, caller: Caller, subject: CommandSubject): Promise<StepsResponse> {
     const { replica, writes } = this.#options;
-    await needFeature(replica, 'key', 'key-sessions');
     if (command.kind === 'steps') await checkKeyLimit(replica, command.namespace, writtenKeys(command.steps));
     const body = tableChange(configTableName, encodeKeyCommand(command), 'operations');
     const hasLargeResult = command.kind === 'steps' && returnsValues(command.steps);
