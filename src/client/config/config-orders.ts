@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.ts';
-import { isError } from '../../base/is-error.ts';
 import type { Random } from '../../base/random.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import { SourceOrders } from '../admin/source-orders.ts';
@@ -203,10 +202,11 @@ export class ConfigOrders {
       fail: (error) => late.abort(error),
     });
     let isOpen = false;
-    const warn = (error: unknown): void =>
-      this.#defaults?.warn(
-        `keeping the last settings under "${prefix}": ${isError(error) ? error.message : String(error)}`,
-      );
+    const warn = (error: unknown): void => {
+      // A parser's message may quote a secret.
+      const why = error instanceof ClientError ? error.message : 'parse or onDenied threw; pass onFailed to see why';
+      this.#defaults?.warn(`keeping the last settings under "${prefix}": ${why}`);
+    };
     const onFailed = (error: Error): void => (options.onFailed ? options.onFailed(error) : warn(error));
     const onDenied = (error: ClientError): void => {
       if (isOpen && options.onDenied) return options.onDenied(error);

@@ -135,7 +135,7 @@ export interface WatchConfigOptions extends CallOptions {
   readonly prefix?: string | undefined;
   /** Begin with provisional steps if no leader responds within 2 s, as a view does. Default false. */
   readonly allowStale?: boolean | undefined;
-  /** Called when the connection breaks; the watch resumes on another member. */
+  /** Called when the connection breaks. Unless it throws, the watch resumes on another member. */
   readonly onInterrupted?: ((error: ClientError) => void) | undefined;
   /**
    * Called once when the members begin to deny the token or permission. Unless it throws, the watch tries again every
@@ -156,8 +156,8 @@ export interface ViewConfigOptions<T> extends CallOptions {
   /** Called if `parse` throws after a change, or the watch fails permanently. The last values stay. Default: a warning. */
   readonly onFailed?: ((error: Error) => void) | undefined;
   /**
-   * Called once when the members begin to deny an open view, which then tries again every 10 s. Default: a warning; but
-   * a view with `onFailed` calls that instead, and ends.
+   * Called once when the members begin to deny an open view. Unless it throws, the view tries again every 10 s. Default:
+   * a warning; but a view with `onFailed` calls that instead, and ends.
    */
   readonly onDenied?: ((error: ClientError) => void) | undefined;
 }

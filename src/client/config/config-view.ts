@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import { valuesFor } from './config-release.ts';
-import { isPlainData } from './plain-data.ts';
+import { mayHideState } from './hidden-state.ts';
 import { isSchemaKey } from './schema-check.ts';
 import type { ConfigChange, ConfigEntry, ViewConfigOptions } from './config-types.ts';
 import { inBackground } from '../tracing/background.ts';
@@ -114,7 +114,7 @@ export class ConfigView<T> {
       return;
     }
     const looksSame = before !== undefined && isDeepStrictEqual(before.value, value);
-    const isSame = looksSame && (isPlainData(value) || isDeepStrictEqual(this.#texts, texts));
+    const isSame = looksSame && (isDeepStrictEqual(this.#texts, texts) || !mayHideState(value));
     this.#texts = texts;
     if (isSame) return;
     this.#present = { value };

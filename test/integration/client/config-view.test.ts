@@ -116,12 +116,14 @@ it('follows values that are kept in private fields', async () => {
   expect(seen).toEqual(['a', 'b']);
 });
 
-it('warns of an invalid value without onFailed', async () => {
+it('warns of an invalid value without onFailed, and does not quote it', async () => {
   const warnings: string[] = [];
   const own = new RollcallClient({ servers: registry.address, onWarning: (message) => warnings.push(message) });
   onTestFinished(() => own.close());
   await own.config.view({ prefix: 'invalid/', parse });
   await own.config.put('invalid/retries', 'many');
   await until(() => warnings.length > 0, 'the warning');
-  expect(warnings).toEqual(['keeping the last settings under "invalid/": retries is "many"']);
+  expect(warnings).toEqual([
+    'keeping the last settings under "invalid/": parse or onDenied threw; pass onFailed to see why',
+  ]);
 });

@@ -1,0 +1,31 @@
+import { types } from 'node:util';
+
+/** Whether a part of the value may hold state that `isDeepStrictEqual` does not compare. */
+export function mayHideState(value: unknown): boolean {
+  const parts = new Set([value]);
+  for (const part of parts) {
+    if (typeof part !== 'object' || part === null || isComparedWhole(part)) continue;
+    const classes = classesOf(part);
+    // Only the source text shows private fields.
+    if (classes.some((source) => source.includes('.#'))) return true;
+    if (Array.isArray(part) || types.isMap(part) || types.isSet(part)) {
+      for (const child of part) parts.add(child);
+      continue;
+    }
+    const visible = Object.values(part);
+    if (visible.length < Object.getOwnPropertyNames(part).length) return true;
+    if (visible.length === 0 && (classes.length > 1 || types.isProxy(part))) return true;
+    for (const child of visible) parts.add(child);
+  }
+  return false;
+}
+
+function isComparedWhole(part: object): boolean {
+  return part instanceof URL || types.isDate(part) || types.isRegExp(part) || ArrayBuffer.isView(part);
+}
+
+/** The source text of each class of the object, including `Object`. */
+function classesOf(part: object): readonly string[] {
+  const prototype = Reflect.getPrototypeOf(part);
+  return prototype === null ? [] : [String(prototype.constructor), ...classesOf(prototype)];
+}
