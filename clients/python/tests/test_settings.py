@@ -11,6 +11,7 @@ from rollcall_client import (
 )
 from rollcall_client import _limits as limits
 from rollcall_client import _wire as wire
+from rollcall_client._callbacks import listener
 
 
 def test_half_a_batch_is_dropped_and_the_watch_resumes(client: Client, cluster: Cluster, pool: Executor) -> None:
@@ -102,8 +103,8 @@ def test_consul_locks_are_omitted(client: Client, cluster: Cluster) -> None:
     assert client.settings("shop/").get() == {}
 
 
-@pytest.mark.parametrize("kind", [StopIteration, SystemExit])
-def test_updates_continue_after_a_special_exception_of_the_parser(
+@pytest.mark.parametrize("kind", [StopIteration, SystemExit, asyncio.CancelledError])
+def test_updates_continue_after_a_special_exception_of_a_callback(
     client: Client, cluster: Cluster, pool: Executor, kind: type[BaseException]
 ) -> None:
     def parse(values: dict[str, str]) -> str:
@@ -112,7 +113,9 @@ def test_updates_continue_after_a_special_exception_of_the_parser(
         return values["a"]
 
     errors: Queue[Exception] = Queue()
-    pending = pool.submit(lambda: client.settings("shop/", parse=parse, on_error=errors.put))
+    pending = pool.submit(
+        lambda: client.settings("shop/", parse=parse, on_change=lambda _: parse({"a": ""}), on_error=errors.put)
+    )
     call = cluster.take("Watch")
     batch(call, "SNAPSHOT", 1, a="1")
     settings = pending.result()
@@ -120,6 +123,30 @@ def test_updates_continue_after_a_special_exception_of_the_parser(
     assert isinstance(errors.get(timeout=TIMEOUT).__cause__, kind)
     batch(call, "DELTA", 3, a="3")
     until(lambda: settings.get() == "3")
+    batch(call, "DELTA", 4, a="4")
+    until(lambda: settings.get() == "4")
+
+
+@pytest.mark.parametrize(("turn", "expected"), [(600, [1, 3]), (0, [3, 1])])
+def test_a_coroutine_waits_for_the_turn_of_the_one_before(turn: float, expected: list[int]) -> None:
+    limits.CALLBACK_TURN = turn
+
+    async def main() -> list[int]:
+        applied: asyncio.Queue[int] = asyncio.Queue()
+        overtaken = asyncio.Event()
+
+        async def apply(value: int) -> None:
+            if value == 1:
+                await (asyncio.sleep(0) if turn else overtaken.wait())
+            overtaken.set()
+            applied.put_nowait(value)
+
+        notify = listener("on_change", apply, asyncio.get_running_loop())
+        for value in (1, 2, 3):
+            notify(value)
+        return [await applied.get(), await applied.get()]
+
+    assert asyncio.run(asyncio.wait_for(main(), TIMEOUT)) == expected
 
 
 def test_a_short_timeout_leaves_time_for_the_cache(cluster: Cluster, pool: Executor, tmp_path: Path) -> None:

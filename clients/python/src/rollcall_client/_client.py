@@ -12,6 +12,7 @@ from typing_extensions import Self, Unpack
 
 from . import _limits as limits
 from . import _setting_writes as setting_writes
+from ._callbacks import listener
 from ._config import (
     LOCAL_SERVERS,
     Address,
@@ -36,7 +37,6 @@ from ._keeper import Keeper
 from ._lifespan import Lifespan
 from ._lock import Lock
 from ._registration import Registration
-from ._runtime import listener
 from ._serving import Serving
 from ._session import Session
 from ._settings import Settings

@@ -7,11 +7,11 @@ from contextlib import contextmanager, suppress
 from typing_extensions import Self
 
 from . import _limits as limits
+from ._callbacks import listener
 from ._config import seconds, text
 from ._engine import Core
 from ._errors import ClosedError, LostError
 from ._lease import LockLease
-from ._runtime import listener
 
 
 class Lock:

@@ -64,18 +64,25 @@ class Loop(asyncio.SelectorEventLoop):
         def work() -> None:
             try:
                 settle(result.set_result, function())
-            except (StopIteration, SystemExit) as error:  # Neither can pass through an asyncio future.
-                wrapped = RuntimeError(f"a callback raised {type(error).__name__}")
-                wrapped.__cause__ = error
-                settle(result.set_exception, wrapped)
-            except Exception as error:
-                settle(result.set_exception, error)
+            except KeyboardInterrupt:  # Under gevent, Ctrl+C arrives in any greenlet.
+                raise
+            except BaseException as error:
+                settle(result.set_exception, _ordinary(error))
 
         self.start_worker(work, hub)
         return result
 
     def start_worker(self, work: Callable[[], None], hub: object) -> None:
         self.workers = [*(each for each in self.workers if not each.ended.is_set), Thread("rollcall-worker", work, hub)]
+
+
+def _ordinary(error: BaseException) -> Exception:
+    """Wraps an exception that cannot pass through an asyncio future, or would end the task that awaits it."""
+    if isinstance(error, Exception) and not isinstance(error, StopIteration):
+        return error
+    wrapped = RuntimeError(f"a callback raised {type(error).__name__}")
+    wrapped.__cause__ = error
+    return wrapped
 
 
 def _selector() -> selectors.BaseSelector:

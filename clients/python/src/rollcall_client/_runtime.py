@@ -1,7 +1,6 @@
 """The background thread. All I/O with members runs on its event loop, so a blocked program loses no lease."""
 
 import asyncio
-import inspect
 import logging
 import os
 from collections.abc import Callable, Coroutine
@@ -10,7 +9,7 @@ from typing import Any, TypeVar
 
 from . import _limits as limits
 from ._clock import monotonic
-from ._errors import ClosedError, invalid
+from ._errors import ClosedError
 from ._loop import Loop
 from ._threads import Latch, Thread, mutex
 
@@ -154,31 +153,3 @@ async def wait(event: asyncio.Event, timeout: float) -> bool:
         finally:
             waiter.cancel()
     return event.is_set()
-
-
-def listener(
-    field: str, callback: Callable[[T], object] | None, loop: asyncio.AbstractEventLoop | None
-) -> Callable[[T], None]:
-    """Wraps a program's callback for a worker thread. With a `loop`, the callback runs there and may be async."""
-    if callback is not None and not callable(callback):
-        raise invalid(field, "must be a function")
-    if loop is None and inspect.iscoroutinefunction(callback):
-        raise invalid(field, "is a coroutine function; use the async form of this method")
-
-    async def on_loop(function: Callable[[T], object], value: T) -> None:
-        try:
-            if inspect.isawaitable(result := function(value)):
-                await result
-        except Exception:
-            log.exception("%s failed", field)
-
-    def notify(value: T) -> None:
-        try:
-            if callback and loop is None:
-                callback(value)
-            elif callback and loop and not loop.is_closed():
-                asyncio.run_coroutine_threadsafe(on_loop(callback, value), loop)
-        except (Exception, SystemExit):
-            log.exception("%s failed", field)
-
-    return notify
