@@ -44,7 +44,7 @@ public final class FencedLock implements AutoCloseable {
    */
   @Override
   public void close() {
-    Loop.await(lease.revoke());
+    Loop.awaitCleanup(lease.revoke());
   }
 
   static FencedLock acquire(Context context, String name, long waitMs, long ttlMs) {

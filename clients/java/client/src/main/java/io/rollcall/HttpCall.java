@@ -68,7 +68,7 @@ final class HttpCall<T> {
 
   CompletableFuture<HttpResponse<T>> sendAsync(
       CompletableFuture<Pick> first, PushPromiseHandler<T> pushes) {
-    var result = new CompletableFuture<HttpResponse<T>>();
+    var result = new CallFuture<HttpResponse<T>>();
     first.whenComplete(
         (pick, error) -> {
           if (error == null) {

@@ -123,11 +123,24 @@ class Loop implements Executor {
     }
   }
 
+  /** Waits in spite of an earlier interrupt, which is often the reason for the cleanup. */
+  static void awaitCleanup(CompletableFuture<?> future) {
+    boolean wasInterrupted = Thread.interrupted();
+    try {
+      await(future);
+    } finally {
+      if (wasInterrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
+  /** Also logs errors, and the checked exceptions of Kotlin, which an executor would hide. */
   static Runnable logging(Runnable task) {
     return () -> {
       try {
         Spans.outside(task);
-      } catch (RuntimeException | LinkageError e) {
+      } catch (Throwable e) {
         LOG.log(Level.ERROR, "a callback failed", e);
       }
     };

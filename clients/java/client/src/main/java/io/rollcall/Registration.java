@@ -59,7 +59,7 @@ public final class Registration implements AutoCloseable {
    * @throws RollcallException if no member confirms it within 6 s; the lease then expires
    */
   public void retire() {
-    Loop.await(session.retire());
+    Loop.awaitCleanup(session.retire());
   }
 
   /** Like {@link #retire}, but only logs a failure. */

@@ -91,7 +91,7 @@ final class SecureClient extends WrappingClient {
   @Override
   public <T> CompletableFuture<HttpResponse<T>> sendAsync(
       HttpRequest request, BodyHandler<T> handler, PushPromiseHandler<T> pushes) {
-    var result = new CompletableFuture<HttpResponse<T>>();
+    var result = new CallFuture<HttpResponse<T>>();
     new Hop<>(request, handler, null).sendAsync(result);
     return result;
   }

@@ -112,7 +112,7 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     lastInputValid = false;
     try {
       value = parser.apply(values);
-    } catch (RuntimeException e) {
+    } catch (Throwable e) {
       // Provisional values may lack a secret or a new key, so wait for the real ones.
       if (!provisional) {
         report(

@@ -74,7 +74,7 @@ class BrokenBodyTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"closes", "cancels", "is interrupted", "throws"})
+  @ValueSource(strings = {"closes", "cancels", "cancels a later stage", "is interrupted", "throws"})
   void countsNoErrorIfTheCaller(String action) throws Exception {
     serve(200);
     switch (action) {
@@ -84,6 +84,12 @@ class BrokenBodyTest {
         var response = http.sendAsync(GET, onPart(() -> started.complete(null)));
         result(started);
         response.cancel(true);
+      }
+      case "cancels a later stage" -> {
+        var started = new CompletableFuture<Void>();
+        var response = http.sendAsync(GET, onPart(() -> started.complete(null)));
+        result(started);
+        response.thenApply(Object::toString).thenApply(String::length).cancel(true);
       }
       case "is interrupted" ->
           assertThrows(

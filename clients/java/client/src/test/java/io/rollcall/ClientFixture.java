@@ -44,6 +44,16 @@ abstract class ClientFixture {
     return error;
   }
 
+  /** Runs the action on an interrupted thread. The result says whether it is still interrupted. */
+  static CompletableFuture<Boolean> interrupted(Runnable action) {
+    return ScriptedMember.background(
+        () -> {
+          Thread.currentThread().interrupt();
+          action.run();
+          return Thread.interrupted();
+        });
+  }
+
   final void restart(RollcallClient.Builder options) {
     client.close();
     clock = new ManualLoop();

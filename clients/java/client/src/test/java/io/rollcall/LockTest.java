@@ -71,6 +71,14 @@ class LockTest extends ClientFixture {
   }
 
   @Test
+  void waitsForTheReleaseOnAnInterruptedThread() {
+    var closed = interrupted(acquire()::close);
+    member.next(RegistryGrpc.getRenewLeaseMethod()).send(RenewLeaseResponse.getDefaultInstance());
+    member.next(RegistryGrpc.getRevokeLeaseMethod()).send(RevokeLeaseResponse.getDefaultInstance());
+    assertTrue(result(closed));
+  }
+
+  @Test
   void revokesNothingInAnotherCluster() {
     var closed = CompletableFuture.runAsync(acquire()::close);
     var check = member.next(RegistryGrpc.getRenewLeaseMethod());

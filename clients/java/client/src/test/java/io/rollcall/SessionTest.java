@@ -180,6 +180,14 @@ class SessionTest extends ClientFixture {
   }
 
   @Test
+  void waitsForTheDrainOnAnInterruptedThread() {
+    register();
+    var retired = interrupted(registration::retire);
+    assertTrue(apply(stream, incarnation(0)).hasRetire());
+    assertTrue(result(retired));
+  }
+
+  @Test
   void retiresAnExpiredInstanceInANewSession() {
     register();
     long own = registration.incarnation();

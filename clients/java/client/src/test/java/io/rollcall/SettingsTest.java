@@ -87,6 +87,28 @@ class SettingsTest extends ClientFixture {
   }
 
   @Test
+  void continuesAfterAnErrorOfAParserOrListener() {
+    var failed = new CompletableFuture<RollcallException>();
+    var changed = new CompletableFuture<String>();
+    Function<Map<String, String>, String> parser =
+        values -> {
+          assertFalse(values.isEmpty());
+          return values.get("a");
+        };
+    open(parser, entry("a", "1"))
+        .onError(failed::complete)
+        .onChange(
+            value -> {
+              throw new AssertionError("expected");
+            })
+        .onChange(changed::complete);
+    stream.send(snapshot(6).build());
+    assertInstanceOf(AssertionError.class, result(failed).getCause());
+    stream.send(snapshot(7, entry("a", "2")).build());
+    assertEquals("2", result(changed));
+  }
+
+  @Test
   void startsFromAStaleListWithReleases() {
     var settings = background(() -> client.settings("shop/"));
     accept();
