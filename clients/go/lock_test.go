@@ -50,6 +50,16 @@ func TestLockIsLostWithItsLease(t *testing.T) {
 	})
 }
 
+func TestUnlockWorksWithTheContextOfTheLock(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		l := holdLock(n, c)
+		result := Async(func() (any, error) { return nil, l.Unlock(l.Context()) })
+		n.Accept(pb.MethodRenewLease).Respond(&pb.RenewLeaseResponse{})
+		n.Accept(pb.MethodRevokeLease).Respond(&pb.RevokeLeaseResponse{})
+		Check(t, errorOf(result()))
+	})
+}
+
 func TestWritesRepeatTheirRequestIDFor45Seconds(t *testing.T) {
 	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
 		l, start := holdLock(n, c, LockTTL(time.Hour)), time.Now()
