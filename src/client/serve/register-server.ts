@@ -41,7 +41,11 @@ export async function registerServer(
   const { drainTimeoutMs = retireLimits.timeoutMsDefault, onLost, ttlMs, ...description } = rest;
   checkWithin('drainTimeoutMs', drainTimeoutMs, 1, 590_000);
   setMaxListeners(0, parts.closed);
-  if (!server.listening) await once(server, 'listening', { signal: parts.closed });
+  if (!server.listening) {
+    await once(server, 'listening', { signal: parts.closed }).catch((error: unknown) => {
+      throw parts.closed.aborted ? ClientError.closed('the client') : error;
+    });
+  }
   if (environmentValue('ROLLCALL_RUN') !== undefined) {
     return { id: environmentValue('ROLLCALL_ID') ?? '', retire: () => Promise.resolve() };
   }

@@ -1,4 +1,5 @@
 import { getEventListeners } from 'node:events';
+import { createServer } from 'node:http';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
@@ -65,6 +66,12 @@ it('ends the wait for a resolver that is closed', async () => {
   const ready = resolver.ready();
   resolver.close();
   await expect(ready).rejects.toMatchObject({ reason: 'CLOSED' });
+});
+
+it('ends the wait for a server to listen when the client closes', async () => {
+  const registered = client.registerServer(createServer(), { service: 'web' });
+  client.close();
+  await expect(registered).rejects.toMatchObject({ reason: 'CLOSED' });
 });
 
 it.each([false, true])('ends a waiting settings watch by return or throw (allowStale: %s)', async (allowStale) => {
