@@ -1,5 +1,6 @@
 import asyncio
 from concurrent.futures import Executor
+from contextlib import nullcontext
 from pathlib import Path
 from queue import Queue
 
@@ -127,26 +128,25 @@ def test_updates_continue_after_a_special_exception_of_a_callback(
     until(lambda: settings.get() == "4")
 
 
-@pytest.mark.parametrize(("turn", "expected"), [(600, [1, 3]), (0, [3, 1])])
-def test_a_coroutine_waits_for_the_turn_of_the_one_before(turn: float, expected: list[int]) -> None:
-    limits.CALLBACK_TURN = turn
-
+@pytest.mark.parametrize("locks", [True, False])
+def test_coroutines_overlap_with_a_warning_unless_they_lock(locks: bool, caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> list[int]:
         applied: asyncio.Queue[int] = asyncio.Queue()
-        overtaken = asyncio.Event()
+        turn = asyncio.Lock()
 
         async def apply(value: int) -> None:
-            if value == 1:
-                await (asyncio.sleep(0) if turn else overtaken.wait())
-            overtaken.set()
-            applied.put_nowait(value)
+            async with turn if locks else nullcontext():
+                if value == 1:
+                    await asyncio.sleep(0)
+                applied.put_nowait(value)
 
         notify = listener("on_change", apply, asyncio.get_running_loop())
-        for value in (1, 2, 3):
-            notify(value)
+        notify(1)
+        notify(2)
         return [await applied.get(), await applied.get()]
 
-    assert asyncio.run(asyncio.wait_for(main(), TIMEOUT)) == expected
+    assert asyncio.run(asyncio.wait_for(main(), TIMEOUT)) == ([1, 2] if locks else [2, 1])
+    assert ("hold an asyncio.Lock" in caplog.text) != locks
 
 
 def test_a_short_timeout_leaves_time_for_the_cache(cluster: Cluster, pool: Executor, tmp_path: Path) -> None:

@@ -5,7 +5,6 @@ import inspect
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from . import _limits as limits
 from ._errors import invalid
 from ._runtime import log
 
@@ -21,7 +20,7 @@ def listener(
     if loop is None and inspect.iscoroutinefunction(callback):
         raise invalid(field, "is a coroutine function; use the async form of this method")
 
-    on_loop = _in_turns(field, callback) if callback else None
+    on_loop = _awaiting(field, callback) if callback else None
 
     def notify(value: T) -> None:
         try:
@@ -37,28 +36,21 @@ def listener(
     return notify
 
 
-def _in_turns(field: str, callback: Callable[[T], object]) -> Callable[[T], Coroutine[Any, Any, None]]:
-    """Calls take turns, so that an old value is not applied last. Of those that wait, only the latest runs."""
-    latest: asyncio.Event | None = None
-    running: asyncio.Event | None = None
+def _awaiting(field: str, callback: Callable[[T], object]) -> Callable[[T], Coroutine[Any, Any, None]]:
+    """Calls may overlap, since a program's coroutine may run until the next one cancels it."""
+    started = finished = 0
 
     async def on_loop(value: T) -> None:
-        nonlocal latest, running
-        latest = finished = asyncio.Event()
-        if running:
-            await running.wait()
-        if latest is not finished:
-            return
-        running = finished
-        # A coroutine may never return, or wait for its successor.
-        timer = asyncio.get_running_loop().call_later(limits.CALLBACK_TURN, finished.set)
+        nonlocal started, finished
+        number = started = started + 1
         try:
             if inspect.isawaitable(result := callback(value)):
                 await result
         except Exception:
             log.exception("%s failed", field)
-        finally:
-            timer.cancel()
-            finished.set()
+            return
+        if number < finished and field == "on_change":
+            log.warning("on_change finished with an old value after a newer one; hold an asyncio.Lock in it")
+        finished = max(finished, number)
 
     return on_loop

@@ -16,7 +16,6 @@ LOCK_WAIT_MAX = 604_800.0
 
 # Processes and servers
 THREAD_CHECK = 1.0
-CALLBACK_TURN = 10.0
 GREENLET_POLL = 0.005
 RESUME_WAIT = 0.5  # A forked child waits this long for current data, and then uses its parent's.
 LISTEN_WARNING = 30.0
