@@ -103,7 +103,7 @@ func (l *Lock) Context() context.Context {
 }
 
 // Unlock releases the lock, or returns [ErrLockLost]. After any other error, the lock expires with its TTL.
-// If ctx has already ended, or ends with the lock, the release still gets one second.
+// If ctx has already ended, or is derived from [Lock.Context], the release still gets one second.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.unlock.Do(func() {
 		// A lost lease is not revoked, since its id may belong to somebody else in a new cluster.

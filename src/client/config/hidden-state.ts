@@ -1,13 +1,15 @@
 import { types } from 'node:util';
 
+/** Only the source text shows private fields. For old targets, compilers replace them with calls. */
+const privateField = /\.#|__private[A-Z]|classPrivateField|class_private_field/;
+
 /** Whether a part of the value may hold state that `isDeepStrictEqual` does not compare. */
 export function mayHideState(value: unknown): boolean {
   const parts = new Set([value]);
   for (const part of parts) {
     if (typeof part !== 'object' || part === null || isComparedWhole(part)) continue;
     const classes = classesOf(part);
-    // Only the source text shows private fields.
-    if (classes.some((source) => source.includes('.#'))) return true;
+    if (classes.some((source) => privateField.test(source))) return true;
     if (Array.isArray(part) || types.isMap(part) || types.isSet(part)) {
       for (const child of part) parts.add(child);
       continue;
@@ -21,7 +23,12 @@ export function mayHideState(value: unknown): boolean {
 }
 
 function isComparedWhole(part: object): boolean {
-  return part instanceof URL || types.isDate(part) || types.isRegExp(part) || ArrayBuffer.isView(part);
+  return (
+    Reflect.getPrototypeOf(part) === URL.prototype ||
+    types.isDate(part) ||
+    types.isRegExp(part) ||
+    ArrayBuffer.isView(part)
+  );
 }
 
 /** The source text of each class of the object, including `Object`. */

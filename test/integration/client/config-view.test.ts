@@ -1,3 +1,5 @@
+import { runInNewContext } from 'node:vm';
+import { transform } from 'esbuild';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
@@ -126,4 +128,14 @@ it('warns of an invalid value without onFailed, and does not quote it', async ()
   expect(warnings).toEqual([
     'keeping the last settings under "invalid/": parse or onDenied threw; pass onFailed to see why',
   ]);
+});
+
+it('follows a private field that was compiled for an old target', async () => {
+  const source = `
+    class Login { host = 'a'; #key; constructor(key) { this.#key = key; } reveal() { return this.#key; } }
+    ({ key }) => new Login(key)`;
+  const { code } = await transform(source, { target: 'es2021' });
+  const view = await client.config.view<{ reveal(): string }>({ prefix: 'compiled/', parse: runInNewContext(code) });
+  await client.config.put('compiled/key', 'b');
+  await expect.poll(() => view.get().reveal()).toBe('b');
 });
