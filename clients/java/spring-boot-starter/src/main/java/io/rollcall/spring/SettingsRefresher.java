@@ -84,7 +84,7 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
     try {
       beans.run();
       return Optional.empty();
-    } catch (RuntimeException e) {
+    } catch (Throwable e) {
       String bean = e instanceof BeanCreationException cause ? " in " + cause.getBeanName() : "";
       return Optional.of(e.getClass().getSimpleName() + bean);
     }

@@ -38,7 +38,11 @@ class ImportsTest extends StarterFixture {
           if (event
               instanceof
               org.springframework.cloud.context.scope.refresh.RefreshScopeRefreshedEvent) {
-            seen.add(context.getEnvironment().getProperty("pool.size"));
+            String size = context.getEnvironment().getProperty("pool.size");
+            if ("13".equals(size)) {
+              throw new AssertionError("a listener rejects it");
+            }
+            seen.add(size);
           }
         });
     serving(() -> until(() -> seen.contains("2")), "2");
@@ -51,6 +55,9 @@ class ImportsTest extends StarterFixture {
     context.getBean(ContextRefresher.class).refresh();
     assertEquals("2", context.getEnvironment().getProperty("pool.size"));
     serving(() -> until(() -> seen.contains("3")), "3");
+    assertEquals(3, pool.size);
+    seen.clear();
+    serving(() -> until(() -> seen.contains("3")), "13");
     assertEquals(3, pool.size);
   }
 
