@@ -47,12 +47,25 @@ public final class FencedLock implements AutoCloseable {
     Loop.awaitCleanup(lease.revoke());
   }
 
+  /** A waiter that has lost its lease to an outage keeps trying until its wait ends. */
+  private static Lease grant(Context context, String name, long ttlMs, long retryUntil) {
+    while (true) {
+      try {
+        return Lease.grant(context, name, ttlMs);
+      } catch (RollcallException e) {
+        if (!e.isRetryable() || context.loop().now() >= retryUntil) {
+          throw e;
+        }
+      }
+    }
+  }
+
   static FencedLock acquire(Context context, String name, long waitMs, long ttlMs) {
     Loop loop = context.loop();
     long endAt = loop.now() + waitMs;
     LongSupplier leftMs = () -> Math.max(0, endAt - loop.now());
-    while (true) {
-      Lease lease = Lease.grant(context, name, ttlMs);
+    for (boolean wasQueued = false; ; wasQueued = true) {
+      Lease lease = grant(context, name, ttlMs, wasQueued ? endAt : 0);
       var request =
           LockRequest.newBuilder()
               .setNamespace(context.namespace())

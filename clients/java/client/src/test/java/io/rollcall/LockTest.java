@@ -100,6 +100,17 @@ class LockTest extends ClientFixture {
   }
 
   @Test
+  void waitsThroughAnOutageUntilItsWaitEnds() {
+    acquire();
+    long endAt = clock.now() + 40_000;
+    var waiter = background(() -> client.lock("job", Duration.ofSeconds(40)));
+    grant();
+    advanceUntil(waiter::isDone);
+    assertTrue(clock.now() >= endAt);
+    assertReason("OUTCOME_UNKNOWN", () -> result(waiter));
+  }
+
+  @Test
   void reportsABusyLock() {
     grant().fail(error(Status.FAILED_PRECONDITION, "LOCKED"));
     assertReason("LOCKED", () -> result(pending));
