@@ -34,7 +34,7 @@ async function restoredMember() {
   return { clock, lock, lockKey, replica, state };
 }
 
-it('grants locks a minute after a restore, even if replicated time stood still', async () => {
+it('grants locks a minute after a restore, even if replicated time has not advanced', async () => {
   const { clock, lock, lockKey, state } = await restoredMember();
   clock.advance(restoredPauseMs - 1);
   await expect(lock()).rejects.toThrow('restored a moment ago');
