@@ -60,6 +60,14 @@ func TestUnlockWorksWithTheContextOfTheLock(t *testing.T) {
 	})
 }
 
+func TestUnlockWithAnEndedContextWaitsOneSecond(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		l, start := holdLock(n, c), time.Now()
+		Is(t, l.Unlock(l.Context()), ErrOutcomeUnknown)
+		Equal(t, time.Since(start), time.Second)
+	})
+}
+
 func TestWritesRepeatTheirRequestIDFor45Seconds(t *testing.T) {
 	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
 		l, start := holdLock(n, c, LockTTL(time.Hour)), time.Now()
