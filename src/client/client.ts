@@ -70,8 +70,8 @@ export type { ClientOptions, KeepAliveOptions };
 
 /**
  * Talks to a cluster. Calls may run at the same time, and all but `fetch` reject only with ClientError. Reads and
- * writes are retried until the deadline: members recognise a repeated write by its request id. No member is connected
- * before the first call, or a second after `close()`.
+ * writes are retried until the deadline: members recognise a repeated write by its request id. The client connects
+ * on its first call, and disconnects from the members within a second of `close()`.
  */
 export class RollcallClient {
   /** Membership, leadership and backups. */
@@ -462,7 +462,7 @@ export class RollcallClient {
 
   /**
    * Ends calls (CLOSED), watches and keepers, abandons sessions, and disconnects from the members. Open leases and
-   * sessions expire with their time to live. A `fetch` that has its instance continues: end it with its signal.
+   * sessions expire with their time to live. A `fetch` in flight continues: abort it with its signal.
    */
   close(): void {
     if (this.#closing.signal.aborted) return;

@@ -4,7 +4,7 @@ import type { RouteMark } from '../domain/routing/route-parts.ts';
 
 /** Options that every method accepts. */
 export interface CallOptions {
-  /** Ends a call with CANCELLED. A watch, view, session or keeper ends as it does by `close`. */
+  /** Aborting it rejects a call with CANCELLED, and closes a watch, view, resolver, session or keeper. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -151,7 +151,7 @@ export interface ViewConfigOptions<T> extends CallOptions {
   readonly prefix?: string | undefined;
   /** This instance's id; default: the client's. Without one, the view ignores gradual releases. */
   readonly instance?: string | undefined;
-  /** Converts the values, keyed without the prefix, to the program's settings. Throws if they are invalid. Not awaited. */
+  /** Synchronously converts the values, keyed without the prefix, to settings. Throws if they are invalid. */
   readonly parse: (values: Readonly<Record<string, string>>) => T;
   /** Called if `parse` throws after a change, or the watch fails permanently. The last values stay. Default: a warning. */
   readonly onFailed?: ((error: Error) => void) | undefined;

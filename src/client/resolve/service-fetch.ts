@@ -121,7 +121,7 @@ export class ServiceFetch {
   }
 }
 
-/** `fetch` also reads inherited options, and a `Request` has no others. */
+/** The fields of a `Request` are inherited getters, which `fetch` reads but a spread omits. */
 function withInherited(options: FetchOptions): FetchOptions {
   if (Object.getPrototypeOf(options) === Object.prototype) return options;
   const inherited = optionNames.filter((name) => name in Object(options));

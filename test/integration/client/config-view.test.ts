@@ -84,7 +84,7 @@ it('rejects if aborted before the initial values', async () => {
   await expect(client.config.view({ parse, signal: AbortSignal.abort() })).rejects.toMatchObject({ reason: 'CLOSED' });
 });
 
-it('gives a change to no listener that another one has just added or removed', async () => {
+it('skips listeners that are added or removed during a notification', async () => {
   const view = await client.config.view({ prefix: 'again/', parse });
   const [added, removed] = [vi.fn<() => void>(), vi.fn<() => void>()];
   view.onChange(() => {
