@@ -60,6 +60,14 @@ public final class FencedLock implements AutoCloseable {
     }
   }
 
+  /** The lock may just have been granted, and an interrupted program often closes at once. */
+  private static void awaitBriefly(Loop loop, CompletableFuture<?> revoked) {
+    CompletableFuture<Void> ended = loop.promise();
+    revoked.whenComplete((value, error) -> ended.complete(null));
+    loop.unlessDone(ended, 1_000, () -> ended.complete(null));
+    Loop.awaitCleanup(ended.exceptionally(closed -> null));
+  }
+
   static FencedLock acquire(Context context, String name, long waitMs, long ttlMs) {
     Loop loop = context.loop();
     long endAt = loop.now() + waitMs;
@@ -91,7 +99,10 @@ public final class FencedLock implements AutoCloseable {
         return new FencedLock(lease, fence);
       } catch (RollcallException e) {
         call.cancel(false);
-        lease.revoke();
+        var revoked = lease.revoke();
+        if (e.is("CANCELLED")) {
+          awaitBriefly(loop, revoked);
+        }
         // If an outage ended the lease during the wait, queue again with a new one.
         if (!e.is("UNKNOWN_LEASE") || loop.now() >= endAt + context.timeoutMs()) {
           throw e;

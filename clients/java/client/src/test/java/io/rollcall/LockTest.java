@@ -79,6 +79,27 @@ class LockTest extends ClientFixture {
   }
 
   @Test
+  void givesAnInterruptedWaiterOneSecondToRevokeItsLease() {
+    acquire();
+    var thread = new CompletableFuture<Thread>();
+    var waiter =
+        background(
+            () -> {
+              thread.complete(Thread.currentThread());
+              assertReason("CANCELLED", () -> client.lock("job", Duration.ofSeconds(40)));
+              return Thread.interrupted();
+            });
+    grant();
+    result(thread).interrupt();
+    member.next(RegistryGrpc.getRenewLeaseMethod()).send(RenewLeaseResponse.getDefaultInstance());
+    member.next(RegistryGrpc.getRevokeLeaseMethod());
+    eventually(() -> clock.hasTimerIn(1_000));
+    assertFalse(waiter.isDone());
+    clock.advance(1_000);
+    assertTrue(result(waiter));
+  }
+
+  @Test
   void revokesNothingInAnotherCluster() {
     var closed = CompletableFuture.runAsync(acquire()::close);
     var check = member.next(RegistryGrpc.getRenewLeaseMethod());

@@ -47,7 +47,7 @@ final class BeanRefresh {
     for (String name : rebinder == null ? Set.<String>of() : rebinder.getBeanNames()) {
       try {
         rebinder.rebind(name);
-      } catch (RuntimeException e) {
+      } catch (Throwable e) {
         Log.warn(
             "Spring cannot rebind the bean "
                 + name
