@@ -143,7 +143,7 @@ export class Gateway {
 
   /** Waits for the instances of all services, with a timeout so that one service cannot block the others. */
   async #known(resolvers: readonly ServiceResolver[]): Promise<void> {
-    const all = Promise.allSettled(resolvers.map((resolver) => resolver.ready()));
+    const all = Promise.allSettled(resolvers.map((resolver) => resolver.known()));
     await new Promise<void>((resolve) => {
       const timer = this.#options.clock.setTimer(knownMsMax, resolve);
       void all.then(() => {

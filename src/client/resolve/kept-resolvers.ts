@@ -75,7 +75,7 @@ export class KeptResolvers {
     });
   }
 
-  /** `ready` stays pending throughout an outage, and would keep each call that has awaited it. */
+  /** `known` stays pending throughout an outage, and would keep each call that has awaited it. */
   #waitersOf(resolver: ServiceResolver): Set<Waiter> {
     const known = this.#waiters.get(resolver);
     if (known !== undefined) return known;
@@ -85,7 +85,7 @@ export class KeptResolvers {
       this.#waiters.delete(resolver);
       for (const end of waiters) end(failure);
     };
-    resolver.ready().then(endAll, endAll);
+    resolver.known().then(endAll, endAll);
     return waiters;
   }
 }

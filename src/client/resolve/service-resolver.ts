@@ -57,6 +57,7 @@ export class ServiceResolver {
   readonly #balancer: RoutedBalancer<RoutedEndpoint>;
   readonly #clusters = new ClusterSignals();
   readonly #fetch = new ServiceFetch(this, () => this.service);
+  readonly #known: Promise<void>;
   readonly #ready: Promise<void>;
   readonly #startTimer: Timer;
   #settle: { readonly resolve: () => void; readonly reject: (error: ClientError) => void } | undefined;
@@ -96,8 +97,13 @@ export class ServiceResolver {
       onAnswer: (answer) => this.#take(answer),
       onFailed: (error) => this.#failed(error),
     });
-    this.#ready = new Promise((resolve, reject) => {
+    this.#known = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
+    });
+    this.#ready = new Promise((resolve, reject) => {
+      this.#known.then(resolve, (error: ClientError) => {
+        if (error.reason !== 'CLOSED') reject(error);
+      });
     });
     // Callers that do not use `ready` get the failure by `pick`.
     this.#ready.catch(() => undefined);
@@ -119,11 +125,19 @@ export class ServiceResolver {
   }
 
   /**
-   * Resolves once the instances are known. Rejects with ClientError if the query fails, the resolver is closed first, or
-   * after `startTimeoutMs`.
+   * Resolves once the instances are known. Rejects with ClientError if the query fails, or after `startTimeoutMs`.
+   * Stays pending if the resolver is closed first, so that a wait without an error handler cannot end the process.
    */
   ready(): Promise<void> {
     return this.#answer === undefined ? this.#ready : Promise.resolve();
+  }
+
+  /**
+   * Like `ready`, but also rejects if the resolver is closed first.
+   * @internal
+   */
+  known(): Promise<void> {
+    return this.#answer === undefined ? this.#known : Promise.resolve();
   }
 
   /**
@@ -354,9 +368,8 @@ export class ServiceResolver {
   close(): void {
     if (this.#meter !== undefined && !this.#closed) this.#meter.users -= 1;
     this.#closed = true;
-    const { signal } = this.#options;
-    signal?.removeEventListener('abort', this.#close);
-    this.#settle?.reject(signal?.aborted ? ClientError.cancelled(signal) : ClientError.closed('the resolver'));
+    this.#options.signal?.removeEventListener('abort', this.#close);
+    this.#settle?.reject(ClientError.closed('the resolver'));
     this.#startTimer.cancel();
     this.#kept.close();
     this.security.close();

@@ -1,5 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { createServer } from 'node:http';
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
@@ -19,7 +20,6 @@ describe('an aborted signal', () => {
       client.discover({ service: 'web', signal }),
       client.discoverStream({ service: 'web', signal }),
       client.register({ instance: { service: 'web', endpoints: [{ port: 1 }] }, lifetime: { ttlMs: 1_000 }, signal }),
-      client.resolver('web', { signal }).ready(),
       client.cluster.members({ signal }),
       client.openSession().deregister({ service: 'web', id: 'web-1' }, { signal }),
     ].map((call) => call.catch((error: unknown) => error));
@@ -49,7 +49,6 @@ describe('an aborted signal', () => {
 it.each<[string, (signal: AbortSignal) => Promise<unknown>]>([
   ['a lock', (signal) => client.lock('jobs', { signal })],
   ['a settings view', (signal) => client.config.view({ parse: (values) => values, signal })],
-  ['a resolver', (signal) => client.resolver('web', { signal }).ready()],
   ['a first fetch', (signal) => client.fetch('web', '/', { signal })],
   ['a backup', (signal) => client.cluster.backup({ signal }).next()],
 ])('keeps nothing on the signal of %s that has ended', async (_, start) => {
@@ -61,11 +60,26 @@ it.each<[string, (signal: AbortSignal) => Promise<unknown>]>([
   await expect.poll(listeners).toBe(0);
 });
 
-it('ends the wait for a resolver that is closed', async () => {
-  const resolver = client.resolver('web');
+// A rejection would end a released program that has `ready().then(...)` without an error handler.
+it.each<[string, (resolver: { close(): void }) => void]>([
+  ['itself', (resolver) => resolver.close()],
+  ['its client', () => client.close()],
+  ['its signal', () => controller.abort()],
+])('does not reject the wait for a resolver that is closed by %s', async (_, close) => {
+  const resolver = client.resolver('web', { signal: controller.signal });
   const ready = resolver.ready();
-  resolver.close();
-  await expect(ready).rejects.toMatchObject({ reason: 'CLOSED' });
+  close(resolver);
+  await expect.poll(() => getEventListeners(controller.signal, 'abort')).toEqual([]);
+  expect(await Promise.race([ready, setImmediate('pending')])).toBe('pending');
+});
+
+it('rejects a fetch after the client has closed', async () => {
+  await expect(client.fetch('web', '/', { signal: AbortSignal.timeout(1) })).rejects.toThrow('timeout');
+  client.close();
+  await setImmediate();
+  for (const service of ['web', 'api']) {
+    await expect(client.fetch(service, '/')).rejects.toMatchObject({ reason: 'CLOSED' });
+  }
 });
 
 it('ends the wait for a server to listen when the client closes', async () => {

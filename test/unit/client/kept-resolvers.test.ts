@@ -7,8 +7,8 @@ import { countKept } from '../../kit/support/collect-garbage.ts';
 
 it('keeps nothing of the calls that time out in an outage, and serves the one that still waits', async () => {
   let endOutage = (): void => undefined;
-  const ready = new Promise<void>((resolve) => (endOutage = resolve));
-  const resolver = { service: 'pay', ready: () => ready } as ServiceResolver;
+  const known = new Promise<void>((resolve) => (endOutage = resolve));
+  const resolver = { service: 'pay', known: () => known } as ServiceResolver;
   const clock = new ManualClock();
   const resolvers = new KeptResolvers(() => resolver, clock, 1_000);
   const { signal } = new AbortController();
