@@ -81,6 +81,8 @@ class LockTest extends ClientFixture {
   @Test
   void givesAnInterruptedWaiterOneSecondToRevokeItsLease() {
     acquire();
+    // The call reporter also has a timer of one second.
+    clock.advance(1);
     var thread = new CompletableFuture<Thread>();
     var waiter =
         background(
