@@ -175,6 +175,7 @@ export class LeaseKeeper {
       if (request === undefined || results.length !== request.ids.length) throw new Error('request mismatch');
       this.#take(request, results);
     } catch (cause) {
+      // Also a listener's error, which must not end the process that renews the other leases.
       if (!isError(cause)) throw cause;
       if (request !== undefined) this.#reschedule(request);
       this.#stream.fail(connection, ClientError.badAnswer(connection.member.address, 'no answer to a renewal', cause));
@@ -204,7 +205,7 @@ export class LeaseKeeper {
     const error = new ClientError('UNAVAILABLE', 'NO_LEADER', message, { address: connection.member.address });
     // Perhaps only this member has lost contact with the others.
     if (this.#options.pool.size > 1) this.#stream.fail(connection, error);
-    else callListener(() => this.#options.onTrouble?.(error));
+    else this.#options.onTrouble?.(error);
   }
 
   #renewed(leaseId: number, lease: Lease, sentMs: number, ttlMs: number): void {
@@ -215,7 +216,7 @@ export class LeaseKeeper {
     this.#ttlMsMin = Math.min(this.#ttlMsMin, ttlMs);
     const waitedMs = this.#options.clock.monotonicMs() - sentMs;
     this.#schedule.put(leaseId, Math.max(0, ttlMs / 3 - waitedMs), ttlMs / 24);
-    callListener(() => this.#options.onRenewed?.(leaseId, ttlMs));
+    this.#options.onRenewed?.(leaseId, ttlMs);
   }
 
   #retry(leaseId: number, lease: Lease): void {
@@ -225,6 +226,6 @@ export class LeaseKeeper {
 
   #lost(leaseId: number): void {
     this.remove(leaseId);
-    callListener(() => this.#options.onLost?.(leaseId));
+    this.#options.onLost?.(leaseId);
   }
 }
