@@ -40,5 +40,7 @@ if (cluster.isPrimary) {
   await registration.retire();
   await once(server.close(), 'close');
   client.close();
+  // The primary may just have sent a connection, whose call would hang unless this worker returns it.
+  if (cluster.worker?.isConnected()) await once(cluster.worker.disconnect(), 'disconnect');
   process.exit();
 }
