@@ -11,6 +11,8 @@ server.port: 8761
 eureka.client.register-with-eureka: false
 eureka.client.fetch-registry: false
 eureka.server.response-cache-update-interval-ms: 1000
+# A list that is being built during a change stays outdated until it expires, by default for 180 s.
+eureka.server.response-cache-auto-expiration-in-seconds: 1
 ---
 spring.config.activate.on-profile: eureka
 eureka.client.jersey.enabled: false
