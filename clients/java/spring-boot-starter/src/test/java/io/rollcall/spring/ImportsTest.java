@@ -20,6 +20,7 @@ import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.beans.factory.BeanNameAware;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.cloud.context.properties.ConfigurationPropertiesRebinder;
@@ -143,13 +144,34 @@ class ImportsTest extends StarterFixture {
 
   @Test
   void appliesAChangeDespiteABeanThatCannotBeRebound() {
+    appliesAChangeDespite(Sealed.class);
+  }
+
+  @Test
+  void appliesAChangeDespiteABeanThatThrowsAnError() {
+    appliesAChangeDespite(NamedOnce.class);
+  }
+
+  private void appliesAChangeDespite(Class<?> bean) {
     context =
-        serving(
-            () -> application("spring.config.import=rollcall:shop").sources(Sealed.class).run(),
-            "1");
+        serving(() -> application("spring.config.import=rollcall:shop").sources(bean).run(), "1");
     serving(() -> until(() -> context.getBean(LongSupplier.class).getAsLong() == 2), "2");
     eventually(context.getBean(ConfigurationPropertiesRebinder.class).getErrors()::isEmpty);
     assertEquals(2, context.getBean(Pool.class).size);
+  }
+
+  /** Spring wraps an Error from an init method, but not one from this callback. */
+  @ConfigurationProperties("named")
+  static class NamedOnce implements BeanNameAware {
+    private boolean named;
+
+    @Override
+    public void setBeanName(String name) {
+      if (named) {
+        throw new AssertionError("already named");
+      }
+      named = true;
+    }
   }
 
   @ConfigurationProperties("sealed")
