@@ -141,7 +141,7 @@ export class RollcallClient {
     const calls = { listWatchers, deregister: this.deregister.bind(this) };
     this.#sessions = new Sessions({ ...calls, routes, preferred, spread, callTimeoutMs, onRegistered, ...shared });
     const writes = (this.#writes = new RepeatableWrites(this.#send, random));
-    this.#keepers = new LeaseKeepers({ pool, routes, clock, random, clusterId: () => writes.clusterId });
+    this.#keepers = new LeaseKeepers({ pool, routes, clock, random, defaults, clusterId: () => writes.clusterId });
     this.#calls = new UnaryCalls({ pool, clock, random, callTimeoutMs, attemptTimeoutMs, failFast, onRetry });
     const backups = (this.#backups = new Backups({ pool, clock, random, callTimeoutMs, failFast, onRetry }));
     this.cluster = new ClusterOrders(this.#send, (reading) => backups.read(reading));

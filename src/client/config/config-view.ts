@@ -113,8 +113,7 @@ export class ConfigView<T> {
       if (!provisional) this.#failed(error as Error);
       return;
     }
-    const looksSame = before !== undefined && isDeepStrictEqual(before.value, value);
-    const isSame = looksSame && (isDeepStrictEqual(this.#texts, texts) || !mayHideState(value));
+    const isSame = before !== undefined && this.#isSame(before.value, value, texts);
     this.#texts = texts;
     if (isSame) return;
     this.#present = { value };
@@ -124,6 +123,15 @@ export class ConfigView<T> {
     // A copy, since a listener may subscribe again.
     for (const listener of Array.from(this.#listeners)) {
       if (this.#listeners.has(listener)) callListener(() => listener(value, before.value));
+    }
+  }
+
+  #isSame(before: T, value: T, texts: ReadonlyMap<string, string>): boolean {
+    try {
+      return isDeepStrictEqual(before, value) && (isDeepStrictEqual(this.#texts, texts) || !mayHideState(value));
+    } catch {
+      // A getter or a proxy has thrown.
+      return false;
     }
   }
 

@@ -5,15 +5,6 @@ const privateField = /\.#|__private[A-Z]|classPrivateField|class_private_field/;
 
 /** Whether a part of the value may hold state that `isDeepStrictEqual` does not compare. */
 export function mayHideState(value: unknown): boolean {
-  try {
-    return hasHiddenPart(value);
-  } catch {
-    // A getter or a proxy has thrown.
-    return true;
-  }
-}
-
-function hasHiddenPart(value: unknown): boolean {
   const parts = new Set([value]);
   for (const part of parts) {
     if (typeof part !== 'object' || part === null || isComparedWhole(part)) continue;

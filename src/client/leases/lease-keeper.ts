@@ -1,4 +1,3 @@
-import { isError } from '../../base/is-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
@@ -18,7 +17,10 @@ export interface LeaseListener {
   readonly onLost?: ((leaseId: number) => void) | undefined;
   /** The time to live starts again, counted from when the renewal was sent. */
   readonly onRenewed?: ((leaseId: number, ttlMs: number) => void) | undefined;
-  /** The stream broke or a member had no quorum. The keeper retries by itself, on another member if there is one. */
+  /**
+   * The stream broke or a member had no quorum. The keeper retries by itself, on another member if there is one. An
+   * exception in another listener also arrives here, as the `cause` of an UNRECOGNISED error.
+   */
   readonly onTrouble?: ((error: ClientError) => void) | undefined;
 }
 
@@ -29,6 +31,7 @@ export interface LeaseKeeperOptions extends LeaseListener {
   readonly openStream: (member: PooledMember) => LaneStream;
   readonly clock: Clock;
   readonly random: Random;
+  readonly warn: (message: string) => void;
   readonly onClosed: (keeper: LeaseKeeper) => void;
   /** The cluster of leases that are added now; '' if unknown. */
   readonly clusterId: () => string;
@@ -61,6 +64,7 @@ export class LeaseKeeper {
   /** Oldest first. Responses arrive in the same order. */
   readonly #inFlight: Request[] = [];
   #ttlMsMin = Number.POSITIVE_INFINITY;
+  #hasWarned = false;
   #closed = false;
 
   /**
@@ -175,8 +179,6 @@ export class LeaseKeeper {
       if (request === undefined || results.length !== request.ids.length) throw new Error('request mismatch');
       this.#take(request, results);
     } catch (cause) {
-      // Also a listener's error, which must not end the process that renews the other leases.
-      if (!isError(cause)) throw cause;
       if (request !== undefined) this.#reschedule(request);
       this.#stream.fail(connection, ClientError.badAnswer(connection.member.address, 'no answer to a renewal', cause));
       return;
@@ -205,7 +207,7 @@ export class LeaseKeeper {
     const error = new ClientError('UNAVAILABLE', 'NO_LEADER', message, { address: connection.member.address });
     // Perhaps only this member has lost contact with the others.
     if (this.#options.pool.size > 1) this.#stream.fail(connection, error);
-    else this.#options.onTrouble?.(error);
+    else callListener(() => this.#options.onTrouble?.(error));
   }
 
   #renewed(leaseId: number, lease: Lease, sentMs: number, ttlMs: number): void {
@@ -216,7 +218,7 @@ export class LeaseKeeper {
     this.#ttlMsMin = Math.min(this.#ttlMsMin, ttlMs);
     const waitedMs = this.#options.clock.monotonicMs() - sentMs;
     this.#schedule.put(leaseId, Math.max(0, ttlMs / 3 - waitedMs), ttlMs / 24);
-    this.#options.onRenewed?.(leaseId, ttlMs);
+    this.#notify('onRenewed', leaseId, () => this.#options.onRenewed?.(leaseId, ttlMs));
   }
 
   #retry(leaseId: number, lease: Lease): void {
@@ -226,6 +228,21 @@ export class LeaseKeeper {
 
   #lost(leaseId: number): void {
     this.remove(leaseId);
-    this.#options.onLost?.(leaseId);
+    this.#notify('onLost', leaseId, () => this.#options.onLost?.(leaseId));
+  }
+
+  /** A listener's exception must end neither the stream nor the process, which renew the other leases. */
+  #notify(name: keyof LeaseListener, leaseId: number, listener: () => void): void {
+    try {
+      listener();
+    } catch (cause) {
+      const message = `${name} threw for lease ${leaseId}`;
+      if (this.#options.onTrouble !== undefined) {
+        callListener(() => this.#options.onTrouble?.(new ClientError('UNKNOWN', 'UNRECOGNISED', message, { cause })));
+      } else if (!this.#hasWarned) {
+        this.#hasWarned = true;
+        callListener(() => this.#options.warn(`${message}; pass onTrouble to keepAlive to see why`));
+      }
+    }
   }
 }

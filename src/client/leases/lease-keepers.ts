@@ -3,6 +3,7 @@ import { must } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { checkArguments } from '../arguments.ts';
+import type { ClientDefaults } from '../client-defaults.ts';
 import type { KeepAliveOptions } from '../client-options.ts';
 import type { MemberPool } from '../connection/member-pool.ts';
 import { methods } from '../connection/methods.ts';
@@ -16,6 +17,7 @@ export interface LeaseKeepersOptions {
   readonly routes: readonly StreamLanes[];
   readonly clock: Clock;
   readonly random: Random;
+  readonly defaults: ClientDefaults;
   /** The cluster that further leases belong to. */
   readonly clusterId: () => string;
 }
@@ -35,11 +37,12 @@ export class LeaseKeepers {
   /** As RollcallClient.keepAlive. */
   open(options: KeepAliveOptions): LeaseKeeper {
     checkArguments.keepAlive('', options);
-    const { routes, ...shared } = this.#options;
+    const { routes, defaults, ...shared } = this.#options;
     const { leaseIds = [], signal, ...listener } = options;
     const keeper = new LeaseKeeper({
       ...listener,
       ...shared,
+      warn: defaults.warn,
       openStream: ({ address }) =>
         must(
           routes.find((route) => route.address === address),

@@ -118,6 +118,24 @@ it('follows values that are kept in private fields', async () => {
   expect(seen).toEqual(['a', 'b']);
 });
 
+const withThrowingGetter = () => Object.defineProperty({}, 'url', { enumerable: true, get: () => new URL('') });
+
+it.each([
+  ['new', undefined],
+  ['shared', withThrowingGetter()],
+])('follows a value with a %s part whose getter throws', async (name, shared) => {
+  const view = await client.config.view({
+    prefix: `getter-${name}/`,
+    parse: ({ count }) => ({ count, part: shared ?? withThrowingGetter() }),
+  });
+  const listener = vi.fn<() => void>();
+  view.onChange(listener);
+  await client.config.put(`getter-${name}/other`, '1');
+  await until(() => listener.mock.calls.length > 0, 'the first change');
+  await client.config.put(`getter-${name}/count`, '2');
+  await expect.poll(() => view.get().count).toBe('2');
+});
+
 it('warns of an invalid value without onFailed, and does not quote it', async () => {
   const warnings: string[] = [];
   const own = new RollcallClient({ servers: registry.address, onWarning: (message) => warnings.push(message) });

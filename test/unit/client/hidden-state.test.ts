@@ -22,7 +22,6 @@ it.each<[string, unknown]>([
   ['an inherited private field', new (class extends Limits {})()],
   ['a property that is not enumerable', Object.defineProperty({ user: 'a' }, 'password', { value: 'b' })],
   ['a proxy without fields', new Proxy({}, {})],
-  ['a getter that throws', Object.defineProperty({}, 'url', { enumerable: true, get: () => new URL('') })],
   ['a promise', Promise.resolve(1)],
 ])('finds %s', (_, part) => {
   expect(mayHideState({ parts: new Map([['a', part]]) })).toBe(true);

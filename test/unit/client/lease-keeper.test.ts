@@ -47,6 +47,45 @@ function client(...servers: readonly string[]): RollcallClient {
 
 const renewed = (): Status => KEEP_ALIVE_STATUS_RENEWED;
 
+const throwing = (cause: unknown) => () => {
+  throw cause;
+};
+
+describe("an exception in a keeper's listener", () => {
+  it.each([new Error('failed'), 'a string'])('affects neither other leases nor the stream: %s', async (cause) => {
+    const a = member((id) => (id === 3 ? KEEP_ALIVE_STATUS_UNKNOWN : KEEP_ALIVE_STATUS_RENEWED));
+    const lost: number[] = [];
+    const causes = new Set();
+    const keeper = client(a.address).keepAlive({
+      leaseIds: [1, 2, 3],
+      onRenewed: throwing(cause),
+      onLost: (id) => lost.push(id),
+      onTrouble: (error) => causes.add(error.cause),
+    });
+    await net.until(() => a.requests.length >= 5, 'five rounds');
+    expect([lost, [...causes], a.streams]).toEqual([[3], [cause], 1]);
+    expect(keeper.remainingMs(2)).toBeGreaterThan(0);
+  });
+
+  it('is reported for the last lease', async () => {
+    const a = member(() => KEEP_ALIVE_STATUS_UNKNOWN);
+    const cause = new Error('failed');
+    const trouble: ClientError[] = [];
+    client(a.address).keepAlive({ leaseIds: [7], onLost: throwing(cause), onTrouble: (error) => trouble.push(error) });
+    await net.until(() => trouble.length > 0, 'the report');
+    expect(trouble).toMatchObject([{ message: 'onLost threw for lease 7', cause }]);
+  });
+
+  it('causes one warning without onTrouble', async () => {
+    const a = member(renewed);
+    const warnings: string[] = [];
+    const own = net.client([a.address], { onWarning: (message) => warnings.push(message) });
+    own.keepAlive({ leaseIds: [7], onRenewed: throwing(new Error('failed')) });
+    await net.until(() => a.requests.length >= 3, 'three rounds');
+    expect(warnings).toEqual(['onRenewed threw for lease 7; pass onTrouble to keepAlive to see why']);
+  });
+});
+
 describe('a lease keeper', () => {
   it('renews leases of two clusters in separate requests, each with its cluster id', async () => {
     const asked: string[] = [];
