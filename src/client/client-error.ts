@@ -18,7 +18,7 @@ export type ClientCode = Exclude<keyof typeof status, number>;
  * - CLOSED: the client, watch or keeper was closed.
  * - CANCELLED: the AbortSignal of the call was aborted; `cause` is its reason.
  * - BAD_ANSWER: the member broke the protocol.
- * - UNRECOGNISED: an error from a newer member, or from a server that is not Rollcall.
+ * - UNRECOGNISED: an error from a newer member, a server that is not Rollcall, or a lease keeper's listener.
  * - NOT_CALLABLE: a service has no instance to call.
  * - NO_IDENTITY: a call needs this program's identity, which is missing or unreadable; nothing was sent.
  */

@@ -238,7 +238,9 @@ export class LeaseKeeper {
     } catch (cause) {
       const message = `${name} threw for lease ${leaseId}`;
       if (this.#options.onTrouble !== undefined) {
-        callListener(() => this.#options.onTrouble?.(new ClientError('UNKNOWN', 'UNRECOGNISED', message, { cause })));
+        // Retryable, since a program may give up its leases on any other error.
+        const error = new ClientError('UNAVAILABLE', 'UNRECOGNISED', message, { cause });
+        callListener(() => this.#options.onTrouble?.(error));
       } else if (!this.#hasWarned) {
         this.#hasWarned = true;
         callListener(() => this.#options.warn(`${message}; pass onTrouble to keepAlive to see why`));

@@ -73,7 +73,7 @@ describe("an exception in a keeper's listener", () => {
     const trouble: ClientError[] = [];
     client(a.address).keepAlive({ leaseIds: [7], onLost: throwing(cause), onTrouble: (error) => trouble.push(error) });
     await net.until(() => trouble.length > 0, 'the report');
-    expect(trouble).toMatchObject([{ message: 'onLost threw for lease 7', cause }]);
+    expect(trouble).toMatchObject([{ message: 'onLost threw for lease 7', retryable: true, cause }]);
   });
 
   it('causes one warning without onTrouble', async () => {
