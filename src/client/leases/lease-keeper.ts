@@ -231,14 +231,14 @@ export class LeaseKeeper {
     this.#notify('onLost', leaseId, () => this.#options.onLost?.(leaseId));
   }
 
-  /** A listener's exception must end neither the stream nor the process, which renew the other leases. */
+  /** Catches a listener's exception, so that the other leases are still renewed. */
   #notify(name: keyof LeaseListener, leaseId: number, listener: () => void): void {
     try {
       listener();
     } catch (cause) {
       const message = `${name} threw for lease ${leaseId}`;
       if (this.#options.onTrouble !== undefined) {
-        // Retryable, since a program may give up its leases on any other error.
+        // A program may give up its leases if the error is not retryable.
         const error = new ClientError('UNAVAILABLE', 'UNRECOGNISED', message, { cause });
         callListener(() => this.#options.onTrouble?.(error));
       } else if (!this.#hasWarned) {
