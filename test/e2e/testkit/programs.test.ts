@@ -95,7 +95,7 @@ it("a program that handles its listeners' exceptions gets later events", () => {
     const set = client.watchSet({ service: 'web', onChange: failing('set') });
     const resolver = client.resolver('web', { onChange: failing('resolver') });
     const session = client.openSession({ onState: failing('session') });
-    const onTrouble = ({ cause }) => cause?.message === 'keeper' && thrown.add('keeper');
+    const onTrouble = ({ cause }) => { if (cause?.message === 'keeper') throw 'keeper'; };
     const keeper = client.keepAlive({ leaseIds: [998, 999], onLost: failing(new Error('keeper')), onTrouble });
     for (const count of [1, 2]) {
       await client.config.put('count', String(count));
