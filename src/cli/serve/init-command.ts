@@ -209,7 +209,8 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     .summary('issue a certificate for a client')
     .description(
       'Issues a certificate and its key for a client. Its folder also has a client.env, with the variables that ' +
-        'the command line and the client libraries read. It names the members in the folder, or those of --server.',
+        'the command line and the client libraries read. It names the members in the folder, or those of --server ' +
+        'or ROLLCALL_SERVER.',
     )
     .argument('<name>', 'the name that members see: letters, digits, ".", "_", "@" and "-"', parseName)
     .option(...directoryFlag)

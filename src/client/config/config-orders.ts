@@ -214,11 +214,12 @@ export class ConfigOrders {
       if (!isOpen || options.onFailed) throw error;
       warn(error);
     };
-    const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void) =>
+    const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void, wasAccepted: () => boolean) =>
       this.#watchFromStale(options, {
         signal: linkSignals(closed, late.signal, signal).signal,
         onDenied,
         onHeard,
+        wasAccepted,
         onInterrupted: (error) => (cause = error),
       });
     try {
@@ -254,7 +255,10 @@ export class ConfigOrders {
     if (checkSchema) await this.#schemas.check(values, { namespace, signal });
   }
 
-  #watchFromStale(keys: types.WatchConfigOptions, options: FollowOptions): AsyncGenerator<types.ConfigChange, void> {
+  #watchFromStale(
+    keys: types.WatchConfigOptions,
+    { wasAccepted, ...options }: FollowOptions & { readonly wasAccepted?: () => boolean },
+  ): AsyncGenerator<types.ConfigChange, void> {
     const { namespace = defaultNamespace, prefix = '' } = this.#scoped(keys);
     const query = { namespace, prefix };
     return withStaleStart({
@@ -264,6 +268,7 @@ export class ConfigOrders {
       },
       listStale: (signal) => this.list({ consistency: 'stale', signal, ...query }),
       cache: this.#cache?.file('settings', query),
+      wasAccepted,
       clock: this.#clock,
       warn: (message) => this.#defaults?.warn(message),
     });

@@ -3,15 +3,15 @@ import type { Clock } from '../../base/clock.ts';
 import { callListener } from '../call-listener.ts';
 import { ClientError } from '../client-error.ts';
 import { valuesFor } from './config-release.ts';
-import { mayHideState } from './hidden-state.ts';
+import { hasSameOrder, mayHideState } from './hidden-state.ts';
 import { isSchemaKey } from './schema-check.ts';
 import type { ConfigChange, ConfigEntry, ViewConfigOptions } from './config-types.ts';
 import { inBackground } from '../tracing/background.ts';
 
 type Listener<T> = (present: T, before: T) => void;
 
-/** Opens a view's watch. `onHeard` receives the age of each response. */
-type Follow = (onHeard: (ageMs: number) => void) => AsyncIterable<ConfigChange>;
+/** Opens a view's watch. `onHeard` receives the age of each response; `wasAccepted` is about the last step. */
+type Follow = (onHeard: (ageMs: number) => void, wasAccepted: () => boolean) => AsyncIterable<ConfigChange>;
 
 /**
  * The parsed keys under a prefix, cached in memory. While no member is reachable, they stay the same and `ageMs` grows.
@@ -80,7 +80,7 @@ export class ConfigView<T> {
       this.#heardMs = this.#clock.monotonicMs() - ageMs;
       if (!this.#isBehind) this.#asOfMs = this.#heardMs;
     };
-    const changes = follow(heard)[Symbol.asyncIterator]();
+    const changes = follow(heard, () => !this.#isBehind)[Symbol.asyncIterator]();
     for (;;) {
       let change: ConfigChange | undefined;
       try {
@@ -128,7 +128,8 @@ export class ConfigView<T> {
 
   #isSame(before: T, value: T, texts: ReadonlyMap<string, string>): boolean {
     try {
-      return isDeepStrictEqual(before, value) && (isDeepStrictEqual(this.#texts, texts) || !mayHideState(value));
+      if (!isDeepStrictEqual(before, value)) return false;
+      return isDeepStrictEqual(this.#texts, texts) || (!mayHideState(value) && hasSameOrder(before, value));
     } catch {
       // A getter or a proxy has thrown.
       return false;

@@ -1,4 +1,4 @@
-import { types } from 'node:util';
+import { isDeepStrictEqual, types } from 'node:util';
 
 /** Only the source text shows private fields. For old targets, compilers replace them with calls. */
 const privateField = /\.#|__private[A-Z]|classPrivateField|class_private_field/;
@@ -20,6 +20,26 @@ export function mayHideState(value: unknown): boolean {
     for (const child of visible) parts.add(child);
   }
   return false;
+}
+
+/** Whether two deeply equal values also have their keys and set members in the same order, as a route table needs. */
+export function hasSameOrder(first: unknown, second: unknown): boolean {
+  return isDeepStrictEqual(leavesOf(first), leavesOf(second));
+}
+
+/** The keys and simple values in order of iteration. A part that is used twice is listed once. */
+function leavesOf(value: unknown): readonly unknown[] {
+  const leaves: unknown[] = [];
+  const parts = new Set<object>([[value]]);
+  for (const part of parts) {
+    const isCollection = Array.isArray(part) || types.isMap(part) || types.isSet(part);
+    const children: Iterable<unknown> = isCollection ? part : Object.entries(part).flat();
+    for (const child of children) {
+      if (typeof child !== 'object' || child === null || isComparedWhole(child)) leaves.push(child);
+      else parts.add(child);
+    }
+  }
+  return leaves;
 }
 
 function isComparedWhole(part: object): boolean {

@@ -17,6 +17,8 @@ interface StaleStartOptions {
   readonly watch: (signal: AbortSignal) => AsyncGenerator<ConfigChange, void>;
   readonly listStale: (signal: AbortSignal) => Promise<ConfigListed>;
   readonly cache: CacheFile<CachedSettings> | undefined;
+  /** Whether the consumer has accepted the last step. If given, only such steps are cached. */
+  readonly wasAccepted: (() => boolean) | undefined;
   readonly clock: Clock;
   readonly warn: (message: string) => void;
 }
@@ -36,8 +38,10 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
     let before: ConfigChange | undefined;
     for await (const step of provisionalSteps(options, started.signal)) yield (before = following(before, step));
     for (let next = await first; next.done !== true; next = await watch.next()) {
-      options.cache?.write(toCached(next.value));
+      // A consumer that does not validate may never ask for another step.
+      if (options.wasAccepted === undefined) options.cache?.write(toCached(next.value));
       yield following(before, next.value);
+      if (options.wasAccepted?.()) options.cache?.write(toCached(next.value));
       before = undefined;
     }
   } finally {

@@ -101,7 +101,7 @@ export class LeaseKeeper {
   add(leaseId: number): void {
     if (this.#closed) throw ClientError.closed('the lease keeper');
     if (!Number.isSafeInteger(leaseId) || leaseId < 1) {
-      throw ClientError.invalidField('lease_id', `is ${leaseId}, must be the id of a lease`);
+      throw ClientError.invalidField('lease_id', `is ${leaseId}, must be the id of a lease, as a number`);
     }
     const max = clientLimits.leasesMax;
     if (this.#leases.size >= max) {

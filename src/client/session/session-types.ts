@@ -99,7 +99,8 @@ export interface SessionRetired extends SessionDeregistered {
  *
  * Calls may run at the same time. Those for one instance are carried out in order, and many go in one message. Each
  * rejects only with ClientError: a member's rejection, TOO_MANY if the local queue is full, CLOSED, TIMEOUT, or the
- * error that ended the session. If `mayHaveApplied` is true, the change may still have been applied.
+ * error that ended the session. If the cause of a timeout is known, such as UNREACHABLE, it replaces TIMEOUT. If
+ * `mayHaveApplied` is true, the change may still have been applied.
  */
 export interface Session {
   readonly state: SessionState;
@@ -126,12 +127,12 @@ export interface Session {
    * the id, it resolves with `existed: false`.
    *
    * Up to 100 calls of one turn wait together, and later calls of the session may wait behind them. Once the wait has
-   * begun, `signal` and `timeoutMs` end it: the call rejects, and the instance is deregistered. With older members,
-   * waiting for watchers needs the permission `read`.
+   * begun, `signal` and `timeoutMs` end it: the call rejects, and the instance is deregistered. If they end the call
+   * before it is sent, the instance stays. With older members, waiting for watchers needs the permission `read`.
    */
   retire(key: InstanceKey, options?: SessionRetireOptions): Promise<SessionRetired>;
   /**
-   * Finishes earlier calls, deregisters all instances, and resolves once that is acknowledged. Rejects with TIMEOUT
+   * Finishes earlier calls, deregisters all instances, and resolves once that is acknowledged. Times out
    * after `timeoutMs` (default: the `callTimeoutMs` of the client); the instances then expire with their time to live.
    */
   close(options?: SessionCallOptions): Promise<void>;

@@ -106,6 +106,23 @@ it('waits for a member if the settings need a secret', async () => {
   expect((await settled(opening)).get()).toBe('hunter2');
 });
 
+it('keeps the last settings that the parser accepted', async () => {
+  const parse = ({ count }: Readonly<Record<string, string>>): unknown => JSON.parse(count ?? '');
+  const client = open({ clock: undefined });
+  await client.config.put('web/count', '1');
+  await client.config.view({ prefix: 'web/', parse });
+  await client.config.put('web/count', '2');
+  await client.config.put('web/count', '{');
+  await until(() => warnings.length > 0, 'the rejection');
+  await expect(client.config.view({ prefix: 'web/', parse })).rejects.toThrow(SyntaxError);
+  // Files are written in order, so this one is the last.
+  await client.config.watch({ prefix: 'other/', allowStale: true }).next();
+  client.close();
+  await until(() => files().filter((path) => path.endsWith('.json')).length === 3, 'the cache files');
+  registry.disconnect();
+  expect((await settled(open().config.view({ prefix: 'web/', parse }))).get()).toBe(2);
+});
+
 it('ignores corrupt files with a warning, and those of other queries', async () => {
   registry.disconnect();
   const staging = open({ startTimeoutMs: 5_000, namespace: 'staging' });

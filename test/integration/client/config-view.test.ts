@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { transform } from 'esbuild';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -116,6 +117,28 @@ it('follows values that are kept in private fields', async () => {
   await client.config.put('private/key', 'b');
   await until(() => seen.includes('b'), 'the second value');
   expect(seen).toEqual(['a', 'b']);
+});
+
+it.each<[string, (names: string[]) => unknown]>([
+  ['object', (names) => Object.fromEntries(names.map((name) => [name, true]))],
+  ['map', (names) => new Map(names.map((name) => [name, true]))],
+  ['set', (names) => new Set(names.map((name) => ({ name })))],
+  ['patterns', (names) => new Set(names.map((name) => new RegExp(name)))],
+])('follows a change of order alone: %s', async (kind, collect) => {
+  const prefix = `order-${kind}/`;
+  const view = await client.config.view({
+    prefix,
+    parse: ({ names = 'a,b' }) => {
+      const value = { routes: [collect(names.split(','))] };
+      return Object.assign(value, { cycle: value });
+    },
+  });
+  const seen: string[] = [];
+  view.onChange(({ routes }) => seen.push(inspect(routes[0])));
+  await client.config.put(`${prefix}unused`, '1');
+  await client.config.put(`${prefix}names`, 'b,a');
+  await until(() => seen.length > 0, 'the new order');
+  expect(seen).toEqual([inspect(collect(['b', 'a']))]);
 });
 
 const withThrowingGetter = () => Object.defineProperty({}, 'url', { enumerable: true, get: () => new URL('') });
