@@ -92,18 +92,20 @@ export class ConfigView<T> {
       }
       if (change === undefined) break;
       if (change.provisional) heard(change.header.ageMs);
-      this.#take(change);
+      this.#take(change, this.#options.instance);
+      // The file may be from an instance that an invalid release had not reached.
+      if (change.provisional === 'cache' && this.#isBehind) this.#take(change);
     }
     this.#settle?.reject(ClientError.closed('the view'));
   }
 
-  #take({ entries, provisional }: ConfigChange): void {
+  #take({ entries, provisional }: ConfigChange, instance?: string): void {
     const before = this.#present;
     const { parse } = this.#options;
     let texts: ReadonlyMap<string, string>;
     let value: T;
     try {
-      texts = this.#textsOf(entries);
+      texts = this.#textsOf(entries, instance);
       value = parse(Object.fromEntries(texts));
       this.#isBehind = false;
       this.#asOfMs = this.#heardMs;
@@ -136,10 +138,12 @@ export class ConfigView<T> {
     }
   }
 
-  #textsOf(entries: ReadonlyMap<string, ConfigEntry>): ReadonlyMap<string, string> {
-    const { instance, prefix = '' } = this.#options;
+  #textsOf(entries: ReadonlyMap<string, ConfigEntry>, instance: string | undefined): ReadonlyMap<string, string> {
+    const { prefix = '' } = this.#options;
     const values = valuesFor(entries.values(), instance);
     const settings = [...values].filter(([key]) => key.startsWith(prefix) && !isSchemaKey(key));
+    // A watch appends new keys, but a running program must see the same order as a new one.
+    settings.sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
     return new Map(settings.map(([key, { text }]) => [key.slice(prefix.length), text]));
   }
 

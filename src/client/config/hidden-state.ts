@@ -7,7 +7,7 @@ const privateField = /\.#|__private[A-Z]|classPrivateField|class_private_field/;
 export function mayHideState(value: unknown): boolean {
   const parts = new Set([value]);
   for (const part of parts) {
-    if (typeof part !== 'object' || part === null || isComparedWhole(part)) continue;
+    if (!hasParts(part)) continue;
     const classes = classesOf(part);
     if (classes.some((source) => privateField.test(source))) return true;
     if (Array.isArray(part) || types.isMap(part) || types.isSet(part)) {
@@ -24,22 +24,30 @@ export function mayHideState(value: unknown): boolean {
 
 /** Whether two deeply equal values also have their keys and set members in the same order, as a route table needs. */
 export function hasSameOrder(first: unknown, second: unknown): boolean {
-  return isDeepStrictEqual(leavesOf(first), leavesOf(second));
-}
-
-/** The keys and simple values in order of iteration. A part that is used twice is listed once. */
-function leavesOf(value: unknown): readonly unknown[] {
-  const leaves: unknown[] = [];
-  const parts = new Set<object>([[value]]);
-  for (const part of parts) {
-    const isCollection = Array.isArray(part) || types.isMap(part) || types.isSet(part);
-    const children: Iterable<unknown> = isCollection ? part : Object.entries(part).flat();
-    for (const child of children) {
-      if (typeof child !== 'object' || child === null || isComparedWhole(child)) leaves.push(child);
-      else parts.add(child);
+  const pairs: (readonly [unknown, unknown])[] = [[first, second]];
+  const compared = new Map<object, Set<object>>();
+  for (const [left, right] of pairs) {
+    if (left === right) continue;
+    if (!hasParts(left) || !hasParts(right)) {
+      if (!isDeepStrictEqual(left, right)) return false;
+    } else if (!compared.get(left)?.has(right)) {
+      compared.set(left, (compared.get(left) ?? new Set<object>()).add(right));
+      const [lefts, rights] = [partsOf(left), partsOf(right)];
+      if (lefts.length !== rights.length) return false;
+      for (const [i, part] of lefts.entries()) pairs.push([part, rights[i]]);
     }
   }
-  return leaves;
+  return true;
+}
+
+function hasParts(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !isComparedWhole(value);
+}
+
+function partsOf(value: object): readonly unknown[] {
+  if (types.isMap(value) || types.isSet(value)) return [...value];
+  const values: readonly unknown[] = Object.values(value);
+  return [...Object.keys(value), ...values];
 }
 
 function isComparedWhole(part: object): boolean {

@@ -55,7 +55,7 @@ export interface SessionOptions extends SessionListener, CallOptions {
 }
 
 export interface SessionCallOptions extends CallOptions {
-  /** Reject with TIMEOUT after this; 1 to 600,000. Default: wait until the session ends. */
+  /** Time out after this; 1 to 600,000. Default: wait until the session ends. */
   readonly timeoutMs?: number | undefined;
 }
 

@@ -17,6 +17,7 @@ let warnings: string[];
 let clock: ManualClock;
 const clients: RollcallClient[] = [];
 const settings = { prefix: 'web/', parse: (values: Readonly<Record<string, string>>) => values };
+const parseCount = ({ count }: Readonly<Record<string, string>>): unknown => JSON.parse(count ?? '');
 const files = (): string[] => readdirSync(directory).map((name) => join(directory, name));
 
 function open(options: ClientOptions = {}): RollcallClient {
@@ -107,11 +108,12 @@ it('waits for a member if the settings need a secret', async () => {
 });
 
 it('keeps the last settings that the parser accepted', async () => {
-  const parse = ({ count }: Readonly<Record<string, string>>): unknown => JSON.parse(count ?? '');
+  const parse = parseCount;
   const client = open({ clock: undefined });
   await client.config.put('web/count', '1');
-  await client.config.view({ prefix: 'web/', parse });
+  const view = await client.config.view({ prefix: 'web/', parse });
   await client.config.put('web/count', '2');
+  await until(() => view.get() === 2, 'the valid change');
   await client.config.put('web/count', '{');
   await until(() => warnings.length > 0, 'the rejection');
   await expect(client.config.view({ prefix: 'web/', parse })).rejects.toThrow(SyntaxError);
@@ -121,6 +123,22 @@ it('keeps the last settings that the parser accepted', async () => {
   await until(() => files().filter((path) => path.endsWith('.json')).length === 3, 'the cache files');
   registry.disconnect();
   expect((await settled(open().config.view({ prefix: 'web/', parse }))).get()).toBe(2);
+});
+
+it('ignores an invalid release that another instance has saved', async () => {
+  const view = { prefix: 'shop/', parse: parseCount };
+  const client = open({ clock: undefined });
+  await client.config.put('shop/count', '1');
+  await client.config.put('shop/count/.next', '{', { flags: 10 });
+  await client.config.view({ ...view, instance: 'web-1' });
+  client.close();
+  await until(() => files().filter((path) => path.endsWith('.json')).length === 3, 'the cache files');
+  registry.disconnect();
+  const parse = vi.fn<typeof parseCount>(parseCount);
+  const restarted = open();
+  const opening = Array.from({ length: 30 }, (_, i) => restarted.config.view({ ...view, parse, instance: `web-${i}` }));
+  for (const each of await settled(Promise.all(opening))) expect(each.get()).toBe(1);
+  expect(parse).toHaveBeenCalledWith({ count: '{' });
 });
 
 it('ignores corrupt files with a warning, and those of other queries', async () => {

@@ -119,26 +119,36 @@ it('follows values that are kept in private fields', async () => {
   expect(seen).toEqual(['a', 'b']);
 });
 
+const rules: Record<string, object> = { a: { to: 'a' }, b: { to: 'b' } };
+
 it.each<[string, (names: string[]) => unknown]>([
   ['object', (names) => Object.fromEntries(names.map((name) => [name, true]))],
   ['map', (names) => new Map(names.map((name) => [name, true]))],
   ['set', (names) => new Set(names.map((name) => ({ name })))],
+  ['shared', (names) => new Set(names.map((name) => rules[name]))],
   ['patterns', (names) => new Set(names.map((name) => new RegExp(name)))],
 ])('follows a change of order alone: %s', async (kind, collect) => {
   const prefix = `order-${kind}/`;
   const view = await client.config.view({
     prefix,
-    parse: ({ names = 'a,b' }) => {
-      const value = { routes: [collect(names.split(','))] };
+    parse: ({ names = 'a,b', rule }) => {
+      const value = { rules, rule: rule ? { to: rule } : rules['a'], routes: [collect(names.split(','))] };
       return Object.assign(value, { cycle: value });
     },
   });
   const seen: string[] = [];
   view.onChange(({ routes }) => seen.push(inspect(routes[0])));
-  await client.config.put(`${prefix}unused`, '1');
+  await client.config.put(`${prefix}rule`, 'a');
   await client.config.put(`${prefix}names`, 'b,a');
   await until(() => seen.length > 0, 'the new order');
   expect(seen).toEqual([inspect(collect(['b', 'a']))]);
+});
+
+it('gives the parser the keys in the same order as after a restart', async () => {
+  const view = await client.config.view({ prefix: 'sorted/', parse: Object.keys });
+  for (const key of ['b', 'a']) await client.config.put(`sorted/${key}`, '');
+  await until(() => view.get().length === 2, 'both keys');
+  expect(view.get()).toEqual(['a', 'b']);
 });
 
 const withThrowingGetter = () => Object.defineProperty({}, 'url', { enumerable: true, get: () => new URL('') });
