@@ -28,8 +28,10 @@ const formMsMax = 90_000;
 const recoveryMsMax = 30_000;
 /** Every call has an answer or has run out of time by then. */
 const answerMsMax = 60_000;
-/** More than any fault needs. The remaining load is cancelled at the end. */
+/** More than faults need on average. The remaining load is cancelled at the end. */
 const loadMsPerFault = 150_000;
+/** Enough for `kill-each-pair` alone, with its ten recoveries. */
+const loadMsMin = 900_000;
 /** The workload is generated in slices of this length, because a run may take many minutes. */
 const loadSliceMs = 10_000;
 /** With a connected majority, a write must be acknowledged within this time before the fault is healed. */
@@ -159,7 +161,7 @@ export class ChaosRun {
 
   #workload(): Workload {
     const { seed, actionsPerSecond, faults } = this.#options.plan;
-    const loadMsMax = faults.length * loadMsPerFault;
+    const loadMsMax = Math.max(loadMsMin, faults.length * loadMsPerFault);
     const slices = loadMsMax / loadSliceMs;
     return new Workload({
       seed,
