@@ -47,6 +47,8 @@ export class ApplyMember {
   }
 
   async revision(): Promise<number> {
+    // The leader releases the lock of the last apply in a later entry. A grant follows it, and makes no revision.
+    await this.client.grantLease({ ttlMs: 10_000 });
     return (await this.client.listServices()).header.revision;
   }
 
