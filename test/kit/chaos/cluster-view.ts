@@ -5,8 +5,6 @@ import type { StateReport } from './verdict/run-record.ts';
 
 /** The response timeout for a member that has just started on a busy machine. */
 const busyMsMax = 5_000;
-/** Counted after the start: on a saturated machine, a slow start leaves more entries to apply. */
-const catchUpMsMax = 60_000;
 
 /** Reads the members' status through their client ports. */
 export class ClusterView {
@@ -54,20 +52,15 @@ export class ClusterView {
    * target is fixed because busy members respond at different times, so a single poll would show false lag.
    */
   async whole(ids: readonly string[], timeoutMs: number): Promise<void> {
-    const members = `members ${ids.join(', ')}`;
-    const first = await waitFor(`${members} to follow one leader`, timeoutMs, () => this.#appliedUnderOneLeader(ids));
-    const target = Math.max(...first);
-    await waitFor(`${members} to catch up from ${first.join(', ')}`, catchUpMsMax, async () => {
-      const applied = await this.#appliedUnderOneLeader(ids);
-      return applied?.every((index) => index >= target) ? true : undefined;
+    let reached: number | undefined;
+    await waitFor(`members ${ids.join(', ')} to follow one leader and catch up`, timeoutMs, async () => {
+      const statuses = [...(await this.statuses(ids, busyMsMax)).values()];
+      const leaders = new Set(statuses.map(({ leaderId }) => leaderId));
+      if (statuses.length < ids.length || leaders.size !== 1 || leaders.has('')) return undefined;
+      const applied = statuses.map(({ appliedIndex }) => Number(appliedIndex));
+      reached ??= Math.max(...applied);
+      return Math.min(...applied) >= reached ? true : undefined;
     });
-  }
-
-  async #appliedUnderOneLeader(ids: readonly string[]): Promise<number[] | undefined> {
-    const statuses = [...(await this.statuses(ids, busyMsMax)).values()];
-    const leaders = new Set(statuses.map(({ leaderId }) => leaderId));
-    if (statuses.length < ids.length || leaders.size !== 1 || leaders.has('')) return undefined;
-    return statuses.map(({ appliedIndex }) => Number(appliedIndex));
   }
 
   /** Waits until the members have the same applied index and state hash. Returns the index and revision. */

@@ -1,6 +1,6 @@
 import { type Fault, type FaultContext, type Injected, minorityOf, pick, pickSome } from './fault.ts';
 
-/** The time for two killed members to start and follow the leader. */
+/** The recovery timeout for two killed members. */
 const backMsMax = 30_000;
 
 /** SIGKILL to all of these at once; they are started again when the fault is healed. */
