@@ -10,7 +10,7 @@ import { inBackground } from '../tracing/background.ts';
 
 type Listener<T> = (present: T, before: T) => void;
 
-/** Opens a view's watch. `onHeard` receives the age of each response; `wasAccepted` is about the last step. */
+/** Opens a view's watch. `onHeard` gets the age of each response; `wasAccepted` says if the last change parsed. */
 type Follow = (onHeard: (ageMs: number) => void, wasAccepted: () => boolean) => AsyncIterable<ConfigChange>;
 
 /**
@@ -93,7 +93,7 @@ export class ConfigView<T> {
       if (change === undefined) break;
       if (change.provisional) heard(change.header.ageMs);
       this.#take(change, this.#options.instance);
-      // The file may be from an instance that an invalid release had not reached.
+      // Another instance may have cached a gradual release that it never parsed, so try again without releases.
       if (change.provisional === 'cache' && this.#isBehind) this.#take(change);
     }
     this.#settle?.reject(ClientError.closed('the view'));

@@ -47,7 +47,7 @@ export class ApplyMember {
   }
 
   async revision(): Promise<number> {
-    // The leader releases the lock of the last apply in a later entry. A grant follows it, and makes no revision.
+    // `apply` can return before its lock is released. This write waits for that, and makes no revision itself.
     await this.client.grantLease({ ttlMs: 10_000 });
     return (await this.client.listServices()).header.revision;
   }
