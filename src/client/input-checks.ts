@@ -99,7 +99,12 @@ function checkNumbers(message: object, path: string): void {
   for (const [name, value] of Object.entries(message) as [string, unknown][]) {
     const field = Array.isArray(message) ? `${path}[${name}]` : fieldPath(path, name);
     if (typeof value === 'number') {
-      checkWithin(field, value, 0, uint32Fields.has(name) ? uint32Max : Number.MAX_SAFE_INTEGER);
+      // The messages name no maximum, since members accept less than a field can hold.
+      if (!Number.isInteger(value) || value < 0) {
+        throw ClientError.invalidField(field, `is ${value}, must be a whole number that is not negative`);
+      }
+      const max = uint32Fields.has(name) ? uint32Max : Number.MAX_SAFE_INTEGER;
+      if (value > max) throw ClientError.invalidField(field, `is ${value}, must be smaller`);
     } else if (typeof value === 'object' && value !== null && !(value instanceof Uint8Array)) {
       checkNumbers(value, field);
     }
