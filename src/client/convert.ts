@@ -131,8 +131,12 @@ export function fromView(view: rollcall.v1.InstanceView.$Properties | null | und
   const meta = view?.meta;
   const status = statuses[spec?.status ?? 0] ?? 'unrecognised';
   const condition = view?.condition ? fromCondition(view.condition) : undefined;
+  // On Node.js 20, a literal that begins with a spread and adds fields is many times slower to build.
+  const { namespace, service, id } = fromKey(spec);
   return {
-    ...fromKey(spec),
+    namespace,
+    service,
+    id,
     endpoints: (spec?.endpoints ?? []).map(fromEndpoint),
     version: spec?.version ?? '',
     weight: spec?.weight ?? defaultWeight,

@@ -55,9 +55,10 @@ export function candidateOf(
   const { elsewhere, id, incarnation, version, zone } = instance;
   const cluster = elsewhere?.cluster;
   return {
-    ...choosableOf(instance, found),
     name: found.name,
     protocol: found.protocol,
+    // A leading spread would be much slower on Node.js 20.
+    ...choosableOf(instance, found),
     version,
     incarnation,
     instance,
