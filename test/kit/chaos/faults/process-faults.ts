@@ -28,6 +28,7 @@ function downMs({ random }: FaultContext): number {
 async function killEachPair(context: FaultContext): Promise<Injected> {
   const { initial } = context.place;
   const pairs = initial.flatMap((one, at) => initial.slice(at + 1).map((other) => [one, other]));
+  let slowestMs = 0;
   for (const pair of pairs) {
     const killed = await kill(context, pair, 0);
     try {
@@ -35,12 +36,15 @@ async function killEachPair(context: FaultContext): Promise<Injected> {
     } finally {
       await killed.heal();
     }
+    const healedMs = performance.now();
     await context.view.whole(initial, backMsMax);
+    slowestMs = Math.max(slowestMs, Math.round(performance.now() - healedMs));
   }
   return {
     text: `kill -9 of ${pairs.map((pair) => pair.join(' and ')).join(', ')}`,
     holdMs: 0,
-    evidence: () => Promise.resolve(`writes went on without each of ${pairs.length} pairs`),
+    evidence: () =>
+      Promise.resolve(`writes went on without each of ${pairs.length} pairs; the slowest recovered in ${slowestMs} ms`),
     heal: () => Promise.resolve(),
   };
 }
