@@ -223,7 +223,13 @@ export class ConfigOrders {
         onInterrupted: (error) => (cause = error),
       });
     try {
-      const view = await ConfigView.open(follow, this.#clock, { instance, onFailed, parse: options.parse, prefix });
+      const view = await ConfigView.open(follow, this.#clock, {
+        instance,
+        onFailed,
+        parse: options.parse,
+        prefix,
+        warn: (message) => this.#defaults?.warn(message),
+      });
       isOpen = true;
       return view;
     } catch (error) {

@@ -8,6 +8,7 @@ import { isSchemaKey } from './schema-check.ts';
 import type { ConfigChange, ConfigEntry, ViewConfigOptions } from './config-types.ts';
 import { inBackground } from '../tracing/background.ts';
 
+type Options<T> = ViewConfigOptions<T> & { readonly warn?: (message: string) => void };
 type Listener<T> = (present: T, before: T) => void;
 
 /** Opens a view's watch. `onHeard` gets the age of each response; `wasAccepted` says if the last change parsed. */
@@ -18,7 +19,7 @@ type Follow = (onHeard: (ageMs: number) => void, wasAccepted: () => boolean) => 
  */
 export class ConfigView<T> {
   readonly #clock: Clock;
-  readonly #options: ViewConfigOptions<T>;
+  readonly #options: Options<T>;
   readonly #listeners = new Set<Listener<T>>();
   readonly #ended = new AbortController();
   #settle: { readonly resolve: (view: ConfigView<T>) => void; readonly reject: (error: Error) => void } | undefined;
@@ -32,7 +33,7 @@ export class ConfigView<T> {
   #isBehind = false;
 
   /** @internal */
-  private constructor(clock: Clock, options: ViewConfigOptions<T>) {
+  private constructor(clock: Clock, options: Options<T>) {
     this.#clock = clock;
     this.#options = options;
   }
@@ -41,11 +42,7 @@ export class ConfigView<T> {
    * Resolves with the first values.
    * @internal
    */
-  static open<T>(
-    follow: (signal: AbortSignal) => Follow,
-    clock: Clock,
-    options: ViewConfigOptions<T>,
-  ): Promise<ConfigView<T>> {
+  static open<T>(follow: (signal: AbortSignal) => Follow, clock: Clock, options: Options<T>): Promise<ConfigView<T>> {
     const view = new ConfigView(clock, options);
     return new Promise((resolve, reject) => {
       view.#settle = { resolve, reject };
@@ -92,20 +89,34 @@ export class ConfigView<T> {
       }
       if (change === undefined) break;
       if (change.provisional) heard(change.header.ageMs);
-      this.#take(change, this.#options.instance);
-      // Another instance may have cached a gradual release that it never parsed, so try again without releases.
-      if (change.provisional === 'cache' && this.#isBehind) this.#take(change);
+      this.#take(change);
+      // A release that needs a missing secret is not invalid.
+      if (change.provisional === 'cache' && this.#isBehind && !change.lacksSecrets) this.#skipInvalidRelease(change);
     }
     this.#settle?.reject(ClientError.closed('the view'));
   }
 
-  #take({ entries, provisional }: ConfigChange, instance?: string): void {
+  /** Another instance may have cached a gradual release that it never parsed. Other releases must stay in effect. */
+  #skipInvalidRelease(change: ConfigChange): void {
+    for (const [key, entry] of valuesFor(change.entries.values(), this.#options.instance)) {
+      const isRelease = entry.key !== key;
+      if (!isRelease) continue;
+      const entries = new Map(change.entries);
+      entries.delete(entry.key);
+      this.#take({ ...change, entries });
+      if (this.#isBehind) continue;
+      callListener(() => this.#options.warn?.(`ignoring the cached release of "${key}", which parse rejected`));
+      return;
+    }
+  }
+
+  #take({ entries, provisional }: ConfigChange): void {
     const before = this.#present;
     const { parse } = this.#options;
     let texts: ReadonlyMap<string, string>;
     let value: T;
     try {
-      texts = this.#textsOf(entries, instance);
+      texts = this.#textsOf(entries);
       value = parse(Object.fromEntries(texts));
       this.#isBehind = false;
       this.#asOfMs = this.#heardMs;
@@ -138,8 +149,8 @@ export class ConfigView<T> {
     }
   }
 
-  #textsOf(entries: ReadonlyMap<string, ConfigEntry>, instance: string | undefined): ReadonlyMap<string, string> {
-    const { prefix = '' } = this.#options;
+  #textsOf(entries: ReadonlyMap<string, ConfigEntry>): ReadonlyMap<string, string> {
+    const { instance, prefix = '' } = this.#options;
     const values = valuesFor(entries.values(), instance);
     const settings = [...values].filter(([key]) => key.startsWith(prefix) && !isSchemaKey(key));
     // A watch appends new keys, but a running program must see the same order as a new one.

@@ -141,6 +141,40 @@ it('ignores an invalid release that another instance has saved', async () => {
   expect(parse).toHaveBeenCalledWith({ count: '{' });
 });
 
+/** Caches the keys under shop/, with these values released to all instances, and begins an outage. */
+async function cacheReleases(releases: Record<string, string>): Promise<void> {
+  const client = open({ clock: undefined });
+  for (const [key, value] of Object.entries(releases)) {
+    await client.config.put(`shop/${key}`, '1');
+    await client.config.put(`shop/${key}/.next`, value, { flags: 100 });
+  }
+  await client.config.watch({ prefix: 'shop/', allowStale: true }).next();
+  client.close();
+  await until(() => files().filter((path) => path.endsWith('.json')).length === 3, 'the cache files');
+  registry.disconnect();
+}
+
+it('keeps valid releases beside an invalid one, and names that one', async () => {
+  await cacheReleases({ a: '2', count: '{', z: '3' });
+  const parse = (values: Readonly<Record<string, string>>): unknown => ({ ...values, count: parseCount(values) });
+  const view = await settled(open().config.view({ prefix: 'shop/', parse, instance: 'web-1' }));
+  expect(view.get()).toEqual({ a: '2', count: 1, z: '3' });
+  expect(warnings).toContainEqual(expect.stringContaining('ignoring the cached release of "shop/count"'));
+});
+
+it('waits for a member if only a release needs a secret', async () => {
+  await open({ clock: undefined }).config.put('shop/password', 'hunter2', { secret: true });
+  await cacheReleases({ database: '2' });
+  const parse = vi.fn<(values: Readonly<Record<string, string>>) => string>(({ database, password }) =>
+    database === '1' ? 'old' : (password ?? expect.fail('no password')),
+  );
+  const opening = open().config.view({ prefix: 'shop/', parse, instance: 'web-1' });
+  await advanceUntil(() => parse.mock.calls.length > 0);
+  expect(parse.mock.calls).toEqual([[{ database: '2' }]]);
+  registry.reconnect();
+  expect((await settled(opening)).get()).toBe('hunter2');
+});
+
 it('ignores corrupt files with a warning, and those of other queries', async () => {
   registry.disconnect();
   const staging = open({ startTimeoutMs: 5_000, namespace: 'staging' });
