@@ -11,6 +11,7 @@ import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import { measuredDisk } from './telemetry/measured-disk.ts';
 import { GrpcTransport } from '../core/transport/grpc-transport.ts';
 import { consensusStorage } from './member-storage.ts';
+import { waitingDisk } from './waiting-storage.ts';
 import { HeapLimiter } from './memory/heap-limiter.ts';
 import { TlsFiles, type TlsPaths } from './tls-files.ts';
 import { raiseThreadPriority } from './thread-priority.ts';
@@ -60,7 +61,7 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
   const silent = { onRenewed: () => undefined, onRejected: () => undefined };
   const source = tls && (await TlsFiles.open({ paths: tls.paths, memberId, clock, ...silent }));
   const heap = rest.garbageBytesMax < Infinity ? new HeapLimiter(clock, rest.garbageBytesMax) : undefined;
-  const disk = measuredDisk(await NodeDisk.open(dataDirectory), clock, (path, bytes, ms) => {
+  const disk = measuredDisk(waitingDisk(await NodeDisk.open(dataDirectory), clock), clock, (path, bytes, ms) => {
     consensusHost.reportDiskWrite(path, bytes, ms);
     // The garbage of this thread is mostly entries, so check when some were written.
     heap?.check();

@@ -54,6 +54,7 @@ import type { OwnFacts, ProblemMonitor } from '../registry/problems/monitor.ts';
 import { ProblemList } from '../registry/problems/problem-list.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
+import { waitingDisk, waitingEngine } from './waiting-storage.ts';
 import type { ProcessMemory } from './memory/process-memory.ts';
 import { type MemoryShares, memoryShares } from './memory/shares.ts';
 import type { Validity } from '../domain/security/certificate-age.ts';
@@ -255,11 +256,11 @@ export class Member {
     const { clock, dataDirectory: root, isTemporary } = options;
     const lock = await lockDirectory(root);
     try {
-      const disk = measuredDisk(await NodeDisk.open(root, isTemporary), clock, options.onDiskWrite);
+      const disk = measuredDisk(waitingDisk(await NodeDisk.open(root, isTemporary), clock), clock, options.onDiskWrite);
       // Completes a restore that was interrupted after it had written all its files.
       await activateNewDirectory(disk);
       const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader(options.memory?.budgetBytes) });
-      const storage = await openServingStorage({ clock, disk, engine });
+      const storage = await openServingStorage({ clock, disk, engine: waitingEngine(engine, clock) });
       const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
       const times = replicaTimes(tickMs, heartbeatTicks, electionTicksMin, electionTicksMax);
       const consensus = consensusOf(options, times, disk);

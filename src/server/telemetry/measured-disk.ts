@@ -1,6 +1,7 @@
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { Incidents } from '../../registry/problems/incidents.ts';
 import type { Clock } from '../../base/clock.ts';
+import { diskWith } from '../../core/storage/disk/disk-with.ts';
 import type { Disk, DiskFile } from '../../core/storage/disk/disk.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
 import type { MemberMetrics } from './metrics.ts';
@@ -31,21 +32,7 @@ export function diskWriteRecorder({ incidents, metrics, logger, slowMs }: DiskWr
 
 /** Wraps a disk to report each durable write to an open file (log frames, hard state). */
 export function measuredDisk(disk: Disk, clock: Clock, onWrite: OnDiskWrite): Disk {
-  return {
-    makeDirectory: (path) => disk.makeDirectory(path),
-    list: (path) => disk.list(path),
-    exists: (path) => disk.exists(path),
-    read: (path) => disk.read(path),
-    createZeroFilled: (path, bytes) => disk.createZeroFilled(path, bytes),
-    open: async (path) => measuredFile(await disk.open(path), clock, onWrite),
-    writeWhole: (path, content) => disk.writeWhole(path, content),
-    rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
-    removeTree: (path) => disk.removeTree(path),
-    syncDirectory: (path) => disk.syncDirectory(path),
-    freeBytes: () => disk.freeBytes(),
-    sizeBytes: () => disk.sizeBytes(),
-  };
+  return diskWith(disk, { open: async (path) => measuredFile(await disk.open(path), clock, onWrite) });
 }
 
 function measuredFile(inner: DiskFile, clock: Clock, onWrite: OnDiskWrite): DiskFile {

@@ -69,7 +69,7 @@ export class NodeDisk implements Disk {
     assert(Number.isSafeInteger(bytes) && bytes >= 0, () => `zero-filled file of ${bytes} bytes`);
     await this.#writeNew(path, async (handle) => {
       for (let at = 0; at < bytes; at += zeroSliceBytes) {
-        await writeZeros(handle, at, Math.min(zeroSliceBytes, bytes - at));
+        await writeAll(handle, at, zeros.subarray(0, bytes - at));
       }
     });
   }
@@ -83,7 +83,7 @@ export class NodeDisk implements Disk {
   }
 
   async writeWhole(path: string, content: Uint8Array): Promise<void> {
-    await this.#writeNew(path, (handle) => writeExactly(handle, 0, content));
+    await this.#writeNew(path, (handle) => writeAll(handle, 0, content));
   }
 
   async rename(from: string, to: string): Promise<void> {
@@ -187,18 +187,12 @@ function writeOnce(handle: FileHandle, offset: number, bytes: Uint8Array): Promi
 }
 
 /** Continues after a short write to get the real error. That is safe, since nothing relies on the file yet. */
-async function writeZeros(handle: FileHandle, offset: number, length: number): Promise<void> {
+async function writeAll(handle: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
+  const { length } = bytes;
   for (let done = 0; done < length; ) {
-    const { bytesWritten } = await handle.write(zeros, 0, length - done, offset + done);
+    const { bytesWritten } = await handle.write(bytes, done, length - done, offset + done);
     if (bytesWritten === 0) throw new Error(`short write: ${done} of ${length} bytes`);
     done += bytesWritten;
-  }
-}
-
-async function writeExactly(handle: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
-  const { bytesWritten } = await handle.write(bytes, 0, bytes.byteLength, offset);
-  if (bytesWritten !== bytes.byteLength) {
-    throw new Error(`short write: ${bytesWritten} of ${bytes.byteLength} bytes`);
   }
 }
 

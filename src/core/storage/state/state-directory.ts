@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { StorageError } from '../../../domain/errors.ts';
+import { RollcallError, StorageError } from '../../../domain/errors.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { MembershipRecord } from '../log/entry-log.ts';
 import { FailStop } from '../disk/fail-stop.ts';
@@ -252,17 +252,28 @@ class StagedDirectory implements StagedState {
   }
 
   add(changes: readonly StateChange[]): Promise<void> {
-    return this.#options.stop.guard(() => {
+    return this.#write(() => {
       assert(this.#sealed === undefined && !this.#discarded, 'write to a sealed or discarded staged state');
       return this.#options.state.add(changes);
     });
   }
 
   seal(checkpoint: StateCheckpoint, membership: MembershipRecord): Promise<void> {
-    return this.#options.stop.guard(async () => {
+    return this.#write(async () => {
       await this.sealAs(checkpoint);
       this.#sealed = { checkpoint, membership };
     });
+  }
+
+  async #write(work: () => Promise<void>): Promise<void> {
+    const { stop } = this.#options;
+    stop.check();
+    try {
+      await work();
+    } catch (error) {
+      // A rejected write spoils only this state, which the caller discards.
+      throw error instanceof RollcallError ? error : stop.fail(error);
+    }
   }
 
   /** Like `seal`, for a state that does not come from a snapshot. */

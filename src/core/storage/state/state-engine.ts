@@ -17,7 +17,10 @@ export interface StateEngine {
   remove(path: string): Promise<void>;
 }
 
-/** A new state that nothing points to yet. After an error every later call is rejected. */
+/**
+ * A new state that nothing points to yet. After an error every later call is rejected. A RollcallError means that the
+ * disk has not failed, and that another state may be created.
+ */
 export interface UnsealedState {
   /** One at a time; need not be durable before `seal`. */
   add(changes: readonly StateChange[]): Promise<void>;
