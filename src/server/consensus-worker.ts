@@ -61,28 +61,30 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
   const silent = { onRenewed: () => undefined, onRejected: () => undefined };
   const source = tls && (await TlsFiles.open({ paths: tls.paths, memberId, clock, ...silent }));
   const heap = rest.garbageBytesMax < Infinity ? new HeapLimiter(clock, rest.garbageBytesMax) : undefined;
-  const disk = measuredDisk(waitingDisk(await NodeDisk.open(dataDirectory), clock), clock, (path, bytes, ms) => {
+  const waiting = { clock, disk: await NodeDisk.open(dataDirectory), mayWait: (): boolean => consensus.isRunning };
+  const disk = measuredDisk(waitingDisk(waiting), clock, (path, bytes, ms) => {
     consensusHost.reportDiskWrite(path, bytes, ms);
     // The garbage of this thread is mostly entries, so check when some were written.
     heap?.check();
   });
-  const consensusHost = new ConsensusHost({
-    endpoint: portEndpoint(port, () => port.close()),
-    consensus: new LocalConsensus({
+  const consensus = new LocalConsensus({
+    clock,
+    random,
+    transport: new GrpcTransport({
       clock,
       random,
-      transport: new GrpcTransport({
-        clock,
-        random,
-        host,
-        port: rest.port,
-        tls: source && { source, allowsPlaintext: tls?.allowsPlaintext === true },
-      }),
-      storage: consensusStorage({ clock, disk, segmentBytes: rest.segmentBytes }),
-      times,
-      logCacheBytes: rest.logCacheBytes,
-      levels: rest.levels,
+      host,
+      port: rest.port,
+      tls: source && { source, allowsPlaintext: tls?.allowsPlaintext === true },
     }),
+    storage: consensusStorage({ clock, disk, segmentBytes: rest.segmentBytes }),
+    times,
+    logCacheBytes: rest.logCacheBytes,
+    levels: rest.levels,
+  });
+  const consensusHost = new ConsensusHost({
+    endpoint: portEndpoint(port, () => port.close()),
+    consensus,
     servingSilenceTicksMax: servingSilenceTimeoutsMax * electionTicksMax,
   });
 }

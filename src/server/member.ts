@@ -256,15 +256,17 @@ export class Member {
     const { clock, dataDirectory: root, isTemporary } = options;
     const lock = await lockDirectory(root);
     try {
-      const disk = measuredDisk(waitingDisk(await NodeDisk.open(root, isTemporary), clock), clock, options.onDiskWrite);
+      const made: { member?: Member } = {};
+      const mayWait = (): boolean => made.member?.replica.phase === 'serving';
+      const waiting = { clock, disk: await NodeDisk.open(root, isTemporary), mayWait };
+      const disk = measuredDisk(waitingDisk(waiting), clock, options.onDiskWrite);
       // Completes a restore that was interrupted after it had written all its files.
       await activateNewDirectory(disk);
       const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader(options.memory?.budgetBytes) });
-      const storage = await openServingStorage({ clock, disk, engine: waitingEngine(engine, clock) });
+      const storage = await openServingStorage({ clock, disk, engine: waitingEngine(engine, waiting) });
       const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
       const times = replicaTimes(tickMs, heartbeatTicks, electionTicksMin, electionTicksMax);
       const consensus = consensusOf(options, times, disk);
-      const made: { member?: Member } = {};
       const replica = new MemberReplica({
         ...options,
         unflushedBytesMax: Math.min(options.unflushedBytesMax, memoryShares(options.memory?.budgetBytes).unflushed),

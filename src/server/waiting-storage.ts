@@ -1,19 +1,29 @@
 // Another program can fill the disk just after a member has checked it. A running member must survive that, whereas a
 // command such as `snapshot restore` should fail.
 import type { Clock } from '../base/clock.ts';
-import { isDiskFullError } from '../core/storage/disk/disk-space.ts';
+import { DiskSpace, isDiskFullError } from '../core/storage/disk/disk-space.ts';
 import { diskWith } from '../core/storage/disk/disk-with.ts';
 import type { Disk } from '../core/storage/disk/disk.ts';
 import type { StateEngine } from '../core/storage/state/state-engine.ts';
 import { RollcallError } from '../domain/errors.ts';
 
 const retryMs = 500;
+/** If bytes are free, as when inodes run out, nothing reports the wait. So it ends after this many retries in a row. */
+const unreportedRetriesMax = 10;
+
+export interface WaitOptions {
+  readonly clock: Clock;
+  readonly disk: Disk;
+  /** False during the start, when nothing releases the reserve, and during the stop. */
+  readonly mayWait: () => boolean;
+}
 
 /** Waits for space to replace a small file. A retry is safe: it writes the whole temporary file again. */
-export function waitingDisk(disk: Disk, clock: Clock): Disk {
+export function waitingDisk(options: WaitOptions): Disk {
+  const { disk } = options;
   return diskWith(disk, {
-    writeWhole: (path, content) => retryWhileFull(clock, () => disk.writeWhole(path, content)),
-    rename: (from, to) => retryWhileFull(clock, () => disk.rename(from, to)),
+    writeWhole: (path, content) => retryWhileFull(options, () => disk.writeWhole(path, content)),
+    rename: (from, to) => retryWhileFull(options, () => disk.rename(from, to)),
   });
 }
 
@@ -21,14 +31,14 @@ export function waitingDisk(disk: Disk, clock: Clock): Disk {
  * Waits for space to create or activate a new state. Writes in between reject with RollcallError instead, since LevelDB
  * cannot continue after them. The snapshot is then discarded, and its sender retries.
  */
-export function waitingEngine(engine: StateEngine, clock: Clock): StateEngine {
+export function waitingEngine(engine: StateEngine, options: WaitOptions): StateEngine {
   let stagedPath: string | undefined;
   return {
     findCopy: async (path) => engine.findCopy?.(path),
     remove: (path) => engine.remove(path),
     create: async (path) => {
       const state = await retryWhileFull(
-        clock,
+        options,
         () => engine.create(path),
         () => engine.remove(path),
       );
@@ -43,7 +53,7 @@ export function waitingEngine(engine: StateEngine, clock: Clock): StateEngine {
       // The flusher reopens the active state, and retries by itself.
       if (path !== stagedPath) return engine.open(path);
       stagedPath = undefined;
-      return retryWhileFull(clock, () => engine.open(path));
+      return retryWhileFull(options, () => engine.open(path));
     },
   };
 }
@@ -54,14 +64,21 @@ function rejectSnapshot(error: unknown): never {
   throw new RollcallError('OVERLOADED', text, { retryAfterMs: retryMs });
 }
 
-async function retryWhileFull<T>(clock: Clock, work: () => Promise<T>, cleanUp?: () => Promise<void>): Promise<T> {
+async function retryWhileFull<T>(
+  { clock, disk, mayWait }: WaitOptions,
+  work: () => Promise<T>,
+  cleanUp?: () => Promise<void>,
+): Promise<T> {
+  let unreported = 0;
   for (;;) {
     try {
       return await work();
     } catch (error) {
-      if (!isDiskFullError(error)) throw error;
+      if (!isDiskFullError(error) || !mayWait() || unreported === unreportedRetriesMax) throw error;
     }
     await cleanUp?.();
+    const { freeBytes, limitBytes } = await new DiskSpace(disk).read();
+    unreported = freeBytes < limitBytes ? 0 : unreported + 1;
     await new Promise<void>((resolve) => void clock.setTimer(retryMs, resolve));
   }
 }

@@ -1,9 +1,11 @@
 // The disk fills just before each write of a compaction or a snapshot. Mounting the small disk needs root.
+import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
+import { isDiskFullError } from '../../../src/core/storage/disk/disk-space.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { LevelStateEngine } from '../../../src/core/storage/state/level-state-engine.ts';
 import { openStateDirectory } from '../../../src/core/storage/state/state-directory.ts';
@@ -13,8 +15,27 @@ import { canMakeDisks, makeDisk, removeDisk } from '../../kit/chaos/places/small
 import { baseOf, emptyBase, entriesAfter, membership, pick, shown } from '../../kit/doubles/log-entries.ts';
 import { newLogDisk, openLog, turns } from '../../kit/doubles/log-fixture.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
-import { keepNothing } from '../../kit/fakes/memory-disk.ts';
+import { keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { changesOf, checkpointOf, HashingSink, someContent } from './state-fixtures.ts';
+
+const mayWait = (): boolean => true;
+
+it.each([
+  { when: 'the member stops', capacityBytes: 4_096, stopAt: 30, retries: 30 },
+  { when: 'bytes stay free', capacityBytes: 2 ** 30, stopAt: Infinity, retries: 10 },
+])('ends the wait with ENOSPC if $when', async ({ capacityBytes, retries, stopAt }) => {
+  const [disk, clock] = [new MemoryDisk({ capacityBytes }), new ManualClock()];
+  await disk.createZeroFilled('other', 4_096);
+  for (let use = 0; use < 50; use++) disk.failNext('open', 'file', 'ENOSPC');
+  let count = 0;
+  const waiting = waitingDisk({ disk, clock, mayWait: () => count < stopAt });
+  const outcome = waiting.writeWhole('file', Buffer.alloc(1)).catch(String);
+  for (await turns(200); clock.pendingCount > 0; await turns(200)) {
+    count++;
+    clock.advance(500);
+  }
+  expect([count, await outcome]).toEqual([retries, expect.stringContaining('ENOSPC')]);
+});
 
 describe.each(['log-mark.tmp', 'log/mark.tmp'])('a compaction that cannot write %s', (path) => {
   const all = entriesAfter(emptyBase, 4, 1, 10);
@@ -24,7 +45,7 @@ describe.each(['log-mark.tmp', 'log/mark.tmp'])('a compaction that cannot write 
     'waits after ENOSPC in %s, while appends go on',
     async (step) => {
       const [disk, clock] = [await newLogDisk(), new ManualClock()];
-      const { log, failures } = await openLog(waitingDisk(disk, clock));
+      const { log, failures } = await openLog(waitingDisk({ disk, clock, mayWait }));
       await log.append(all.slice(0, 3), 2);
       disk.failNext(step, path, 'ENOSPC');
       const compacted = log.compact(base, membership);
@@ -41,7 +62,7 @@ describe.each(['log-mark.tmp', 'log/mark.tmp'])('a compaction that cannot write 
 
   it('fails the log after EIO', async () => {
     const disk = await newLogDisk();
-    const { log, failures } = await openLog(waitingDisk(disk, new ManualClock()));
+    const { log, failures } = await openLog(waitingDisk({ disk, clock: new ManualClock(), mayWait }));
     await log.append(all, 2);
     disk.failNext('sync', path, 'EIO');
     await expect(log.compact(base, membership)).rejects.toThrow('EIO');
@@ -84,8 +105,12 @@ describe.runIf(await canMakeDisks())('on a real disk', () => {
       isArmed = false;
       fill();
     };
-    const disk = waitingDisk(await NodeDisk.open(root), clock);
-    const engine = waitingEngine(new LevelStateEngine({ disk, root, clock: new SystemClock() }), clock);
+    const disk = waitingDisk({ disk: await NodeDisk.open(root), clock, mayWait });
+    const engine = waitingEngine(new LevelStateEngine({ disk, root, clock: new SystemClock() }), {
+      disk,
+      clock,
+      mayWait,
+    });
     const directory = await openStateDirectory({ disk, engine, onStep });
     isArmed = true;
     const install = async () => {
@@ -123,8 +148,15 @@ describe.runIf(await canMakeDisks())('on a real disk', () => {
     await directory.close();
   });
 
+  it('a state directory that cannot be created counts as a full disk', async () => {
+    // Unlike ext4, tmpfs needs only an inode for a directory.
+    execFileSync('mount', ['-o', 'remount,nr_inodes=1', root]);
+    const engine = new LevelStateEngine({ disk: await NodeDisk.open(root), root, clock });
+    await expect(engine.create('data-2')).rejects.toSatisfy(isDiskFullError);
+  });
+
   it('a file of which only the start fits is written whole', async () => {
-    const disk = waitingDisk(await NodeDisk.open(root), clock);
+    const disk = waitingDisk({ disk: await NodeDisk.open(root), clock, mayWait });
     await disk.createZeroFilled('other', diskBytes - 65_536);
     const bytes = Buffer.alloc(100_000, 'abc');
     await disk.writeWhole('file', bytes);

@@ -1,6 +1,7 @@
 // A backup contains everything acknowledged before the request, and is rejected if the member cannot vouch for it.
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { Flusher } from '../../../src/core/replica/serving/flusher.ts';
 import { FullDisk } from '../../../src/core/replica/serving/full-disk.ts';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
 import { type BackupHeader, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
@@ -79,6 +80,17 @@ describe('a backup in an emergency', () => {
     await cluster.outcome(cluster.replica(follower).readBarrier());
     for (const { id } of cluster.members) if (id !== follower) cluster.crash(id);
     expect((await contentOf(await readAll(cluster, follower, true))).keys).toContain('c/default/s/saved');
+    await cluster.stop();
+  });
+
+  it('does not wait for ever behind a compaction on a full disk', async () => {
+    const cluster = new MemoryCluster();
+    const leader = await started(cluster);
+    vi.spyOn(FullDisk.prototype, 'hasCapacity').mockResolvedValue(false);
+    vi.spyOn(Flusher.prototype, 'flushNow').mockReturnValueOnce(new Promise(() => undefined));
+    onTestFinished(() => void vi.restoreAllMocks());
+    await cluster.outcome(cluster.register(leader, 'saved'));
+    expect((await contentOf(await readAll(cluster, leader))).keys).toContain('c/default/s/saved');
     await cluster.stop();
   });
 

@@ -79,6 +79,7 @@ export class LocalConsensus implements ConsensusPort {
   /** Set by `recover`. */
   #memberId: MemberId = '';
   #running: Running | undefined;
+  #isHalted = false;
   #settled = false;
 
   constructor(options: LocalConsensusOptions) {
@@ -343,7 +344,12 @@ export class LocalConsensus implements ConsensusPort {
     };
   }
 
+  get isRunning(): boolean {
+    return this.#running !== undefined && !this.#isHalted;
+  }
+
   halt(): void {
+    this.#isHalted = true;
     this.#running?.failover.stop();
     this.#running?.consensus.stop();
   }

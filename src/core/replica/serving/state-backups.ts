@@ -18,6 +18,8 @@ const backupsMax = 2;
  */
 const restPerWork = { whileWritten: 20, otherwise: 1 };
 const restMsMax = 500;
+/** A flush may be stuck behind a compaction that waits for disk space. The backup then takes the changes from memory. */
+const flushMsMax = 5_000;
 
 export interface StateBackupsOptions {
   readonly clock: Clock;
@@ -100,8 +102,13 @@ export class StateBackups {
 
   /** The applied state. The store lacks part of it while the disk is full, or while the local log is not synced. */
   async #applied(): Promise<StateSnapshot> {
-    const { applied, assertServing, directory, flush, state } = this.#options;
-    await flush();
+    const { applied, assertServing, clock, directory, flush, state } = this.#options;
+    await new Promise<void>((resolve, reject) => {
+      const timer = clock.setTimer(flushMsMax, resolve);
+      flush()
+        .finally(() => timer.cancel())
+        .then(resolve, reject);
+    });
     assertServing();
     const { index, revision, term } = state().position;
     if (index === 0) throw unavailable('this member has not applied any entry yet');

@@ -36,7 +36,9 @@ export class LevelStateEngine implements StateEngine {
     return findStartupCacheCopy(join(this.#root, path));
   }
 
-  create(path: string): Promise<UnsealedState> {
+  async create(path: string): Promise<UnsealedState> {
+    // Level would use Node's recursive `mkdir`, which reports a full disk as ENOENT.
+    await this.#disk.makeDirectory(path);
     return LevelStagedState.create(join(this.#root, path), this.#clock);
   }
 
