@@ -59,7 +59,8 @@ it('keeps no applied entry while later ones wait', async () => {
   expect([await countKept(applied), applied.length, apply.backlog]).toEqual([0, 100, 1]);
 });
 
-it('uses longer slices while the event loop is busy', () => {
+/** A loop in which each entry takes 1 ms. `slices` has the number of entries in each slice. */
+function timedLoop() {
   let nowMs = 0;
   const clock = Object.assign(new ManualClock(), { monotonicMs: () => nowMs });
   let nextTurn = (): void => undefined;
@@ -83,10 +84,31 @@ it('uses longer slices while the event loop is busy', () => {
     mayApply: () => true,
     onFatal: (error) => expect.unreachable(String(error)),
   });
-  apply.push(Array.from({ length: 500 }, (_, at) => entry(at + 1)));
-  for (const otherWorkMs of [1, 60, 5_000, 1]) {
-    nowMs += otherWorkMs;
-    nextTurn();
-  }
+  let index = 0;
+  return {
+    slices,
+    push: (length: number) => apply.push(Array.from({ length }, () => entry(++index))),
+    turns: (...otherWorkMs: number[]) => {
+      for (const ms of otherWorkMs) {
+        nowMs += ms;
+        nextTurn();
+      }
+    },
+  };
+}
+
+it('uses longer slices while the event loop is busy', () => {
+  const { push, slices, turns } = timedLoop();
+  push(500);
+  turns(1, 60, 5_000, 1);
   expect(slices).toEqual([9, 9, 31, 101, 9]);
+});
+
+it('gives most of a turn to overdue entries, until only recent ones wait', () => {
+  const { push, slices, turns } = timedLoop();
+  push(250);
+  turns(10, 1_000, 10);
+  push(250);
+  turns(60, 10);
+  expect(slices).toEqual([9, 9, 101, 41, 101, 9]);
 });

@@ -14,6 +14,11 @@ const sliceMs = 8;
  * is busy with calls would never catch up, and its calls would time out.
  */
 const busySliceMsMax = 100;
+/**
+ * Once an entry has waited this long, as after a restart, a slice may take four times as long as the rest of the turn.
+ * Consistent reads wait for these entries anyway, and fewer turns leave more time to apply them.
+ */
+const overdueMs = 1_000;
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
@@ -29,7 +34,7 @@ export interface ApplyLoopOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-type Item = { readonly kind: 'entry'; readonly entry: Entry } | { readonly kind: 'replace' };
+type Item = { readonly kind: 'entry'; readonly entry: Entry; readonly queuedMs: number } | { readonly kind: 'replace' };
 
 /**
  * Applies committed entries in order, in slices, so that no turn of the event loop takes long. An installed snapshot
@@ -60,7 +65,9 @@ export class ApplyLoop {
 
   /** Adds committed entries, and applies a first slice at once. */
   push(entries: readonly Entry[]): void {
-    for (const entry of entries) if (entry.index > this.#coveredTo) this.#queue.push({ kind: 'entry', entry });
+    const queuedMs = this.#options.clock.monotonicMs();
+    for (const entry of entries)
+      if (entry.index > this.#coveredTo) this.#queue.push({ kind: 'entry', entry, queuedMs });
     if (!this.#scheduled) this.#run();
   }
 
@@ -186,7 +193,10 @@ export class ApplyLoop {
     const pausedMs = clock.monotonicMs();
     clock.nextTurn(() => {
       this.#scheduled = false;
-      this.#run(Math.max(sliceMs, Math.min((clock.monotonicMs() - pausedMs) / 2, busySliceMsMax)));
+      const nowMs = clock.monotonicMs();
+      const next = this.#queue[this.#head];
+      const factor = next?.kind === 'entry' && nowMs - next.queuedMs >= overdueMs ? 4 : 0.5;
+      this.#run(Math.max(sliceMs, Math.min((nowMs - pausedMs) * factor, busySliceMsMax)));
     });
   }
 }
