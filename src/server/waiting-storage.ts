@@ -77,8 +77,8 @@ async function retryWhileFull<T>(
       if (!isDiskFullError(error) || !mayWait() || unreported === unreportedRetriesMax) throw error;
     }
     await cleanUp?.();
-    const { freeBytes, limitBytes } = await new DiskSpace(disk).read();
-    unreported = freeBytes < limitBytes ? 0 : unreported + 1;
+    const { freeBytes, limitBytes, reservedBytes } = await new DiskSpace(disk).read();
+    unreported = freeBytes + reservedBytes < limitBytes ? 0 : unreported + 1;
     await new Promise<void>((resolve) => void clock.setTimer(retryMs, resolve));
   }
 }

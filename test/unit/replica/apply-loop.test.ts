@@ -60,7 +60,7 @@ it('keeps no applied entry while later ones wait', async () => {
 });
 
 /** A loop in which each entry takes 1 ms. `slices` has the number of entries in each slice. */
-function timedLoop() {
+function timedLoop(stallMs = 250) {
   let nowMs = 0;
   const clock = Object.assign(new ManualClock(), { monotonicMs: () => nowMs });
   let nextTurn = (): void => undefined;
@@ -72,6 +72,7 @@ function timedLoop() {
   let count = 0;
   const apply = new ApplyLoop(new RegistryState(), {
     clock,
+    stallMs,
     onEntry: () => {
       nowMs += 1;
       count += 1;
@@ -111,4 +112,11 @@ it('gives most of a turn to overdue entries, until only recent ones wait', () =>
   push(250);
   turns(60, 10);
   expect(slices).toEqual([9, 9, 101, 41, 101, 9]);
+});
+
+it('gives overdue entries less time if the election timeout is short', () => {
+  const { push, slices, turns } = timedLoop(50);
+  push(500);
+  turns(1_000, 20);
+  expect(slices).toEqual([9, 101, 26]);
 });

@@ -83,14 +83,18 @@ describe('a backup in an emergency', () => {
     await cluster.stop();
   });
 
-  it('does not wait for ever behind a compaction on a full disk', async () => {
+  it('does not wait for a stuck flush, whose later failure still stops the member', async () => {
     const cluster = new MemoryCluster();
     const leader = await started(cluster);
     vi.spyOn(FullDisk.prototype, 'hasCapacity').mockResolvedValue(false);
-    vi.spyOn(Flusher.prototype, 'flushNow').mockReturnValueOnce(new Promise(() => undefined));
+    let fail: (error: Error) => void = () => undefined;
+    vi.spyOn(Flusher.prototype, 'flushNow').mockReturnValueOnce(new Promise((_resolve, reject) => (fail = reject)));
     onTestFinished(() => void vi.restoreAllMocks());
     await cluster.outcome(cluster.register(leader, 'saved'));
     expect((await contentOf(await readAll(cluster, leader))).keys).toContain('c/default/s/saved');
+    fail(new Error('EIO'));
+    await cluster.run(100);
+    expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([new Error('EIO')]);
     await cluster.stop();
   });
 

@@ -22,6 +22,8 @@ const overdueMs = 1_000;
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
+  /** A longer turn counts as a stall. Overdue entries alone must not cause one. Default: no limit. */
+  readonly stallMs?: number;
   /** After each entry, in order. */
   readonly onEntry: (entry: Entry, outcome: ApplyOutcome) => void;
   /** After each slice of entries, with its changes. */
@@ -193,11 +195,17 @@ export class ApplyLoop {
     const pausedMs = clock.monotonicMs();
     clock.nextTurn(() => {
       this.#scheduled = false;
-      const nowMs = clock.monotonicMs();
-      const next = this.#queue[this.#head];
-      const factor = next?.kind === 'entry' && nowMs - next.queuedMs >= overdueMs ? 4 : 0.5;
-      this.#run(Math.max(sliceMs, Math.min((nowMs - pausedMs) * factor, busySliceMsMax)));
+      this.#run(this.#budgetMs(clock.monotonicMs() - pausedMs));
     });
+  }
+
+  /** @param restMs The time that the rest of the turn took. */
+  #budgetMs(restMs: number): number {
+    const { clock, stallMs = Infinity } = this.#options;
+    const next = this.#queue[this.#head];
+    const isOverdue = next?.kind === 'entry' && clock.monotonicMs() - next.queuedMs >= overdueMs;
+    const catchUpMs = isOverdue ? Math.min(restMs * 4, stallMs / 2) : 0;
+    return Math.min(Math.max(sliceMs, restMs / 2, catchUpMs), busySliceMsMax);
   }
 }
 

@@ -97,6 +97,7 @@ export class ReplicatedState {
     const { clock, consensus, observer, onFatal, recovered, unflushedBytesMax } = this.#options;
     return new ApplyLoop(this.#registry, {
       clock,
+      stallMs: this.#options.times.stallMs,
       onEntry: (entry, outcome) => {
         this.#applied = entry;
         this.hashes.record(entry.index, this.#registry.stateHash());

@@ -102,12 +102,16 @@ export class StateBackups {
 
   /** The applied state. The store lacks part of it while the disk is full, or while the local log is not synced. */
   async #applied(): Promise<StateSnapshot> {
-    const { applied, assertServing, clock, directory, flush, state } = this.#options;
+    const { applied, assertServing, clock, directory, flush, onFatal, state } = this.#options;
     await new Promise<void>((resolve, reject) => {
-      const timer = clock.setTimer(flushMsMax, resolve);
+      let isLate = false;
+      const timer = clock.setTimer(flushMsMax, () => {
+        isLate = true;
+        resolve();
+      });
       flush()
         .finally(() => timer.cancel())
-        .then(resolve, reject);
+        .then(resolve, (error: Error) => (isLate ? onFatal(error) : reject(error)));
     });
     assertServing();
     const { index, revision, term } = state().position;
