@@ -8,7 +8,7 @@ import type { StateEngine } from '../core/storage/state/state-engine.ts';
 import { RollcallError } from '../domain/errors.ts';
 
 const retryMs = 500;
-/** If bytes are free, as when inodes run out, nothing reports the wait. So it ends after this many retries in a row. */
+/** The retry limit while the disk has free bytes, as when inodes run out. No warning would explain a longer wait. */
 const unreportedRetriesMax = 10;
 
 export interface WaitOptions {
