@@ -23,9 +23,10 @@ const mayWait = (): boolean => true;
 it.each([
   { when: 'the member stops', capacityBytes: 4_096, stopAt: 30, retries: 30 },
   { when: 'bytes stay free', capacityBytes: 2 ** 30, stopAt: Infinity, retries: 10 },
-])('ends the wait with ENOSPC if $when', async ({ capacityBytes, retries, stopAt }) => {
+  { when: 'only the reserve fills the disk', file: 'reserve', capacityBytes: 4_096, stopAt: Infinity, retries: 10 },
+])('ends the wait with ENOSPC if $when', async ({ capacityBytes, file = 'other', retries, stopAt }) => {
   const [disk, clock] = [new MemoryDisk({ capacityBytes }), new ManualClock()];
-  await disk.createZeroFilled('other', 4_096);
+  await disk.createZeroFilled(file, 4_096);
   for (let use = 0; use < 50; use++) disk.failNext('open', 'file', 'ENOSPC');
   let count = 0;
   const waiting = waitingDisk({ disk, clock, mayWait: () => count < stopAt });
@@ -155,7 +156,7 @@ describe.runIf(await canMakeDisks())('on a real disk', () => {
     await expect(engine.create('data-2')).rejects.toSatisfy(isDiskFullError);
   });
 
-  it('a file of which only the start fits is written whole', async () => {
+  it('a short write is retried from the start of the file', async () => {
     const disk = waitingDisk({ disk: await NodeDisk.open(root), clock, mayWait });
     await disk.createZeroFilled('other', diskBytes - 65_536);
     const bytes = Buffer.alloc(100_000, 'abc');
