@@ -21,15 +21,15 @@ import { changesOf, checkpointOf, HashingSink, someContent } from './state-fixtu
 const mayWait = (): boolean => true;
 
 it.each([
-  { when: 'the member stops', capacityBytes: 4_096, stopAt: 30, retries: 30 },
-  { when: 'bytes stay free', capacityBytes: 2 ** 30, stopAt: Infinity, retries: 10 },
-  { when: 'only the reserve fills the disk', file: 'reserve', capacityBytes: 4_096, stopAt: Infinity, retries: 10 },
-])('ends the wait with ENOSPC if $when', async ({ capacityBytes, file = 'other', retries, stopAt }) => {
+  { when: 'the member stops', capacityBytes: 4_096, retries: 30 },
+  { when: 'bytes stay free', capacityBytes: 2 ** 30, retries: 10 },
+  { when: 'only the reserve fills the disk', file: 'reserve', capacityBytes: 4_096, retries: 10 },
+])('ends the wait with ENOSPC if $when', async ({ capacityBytes, file = 'other', retries }) => {
   const [disk, clock] = [new MemoryDisk({ capacityBytes }), new ManualClock()];
   await disk.createZeroFilled(file, 4_096);
   for (let use = 0; use < 50; use++) disk.failNext('open', 'file', 'ENOSPC');
   let count = 0;
-  const waiting = waitingDisk({ disk, clock, mayWait: () => count < stopAt });
+  const waiting = waitingDisk({ disk, clock, mayWait: () => count < 30 });
   const outcome = waiting.writeWhole('file', Buffer.alloc(1)).catch(String);
   for (await turns(200); clock.pendingCount > 0; await turns(200)) {
     count++;
