@@ -22,7 +22,7 @@ const overdueMs = 1_000;
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
-  /** A longer turn counts as a stall. Overdue entries alone must not cause one. Default: no limit. */
+  /** A longer turn counts as a stall, so overdue entries extend a slice to at most half of it. Default: no limit. */
   readonly stallMs?: number;
   /** After each entry, in order. */
   readonly onEntry: (entry: Entry, outcome: ApplyOutcome) => void;
