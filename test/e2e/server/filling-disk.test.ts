@@ -80,7 +80,7 @@ describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240
     await vi.waitUntil(() => attempts() > 1 || hasLogged('c', success) || !cluster.isRunning('c'), waitMs);
     rmSync(join(directory, 'c/ballast'));
     await put('last');
-    expect([...(await cluster.converged(waitMs)).keys()], cluster.logTail('c')).toEqual(['a', 'b', 'c']);
+    expect([...(await cluster.converged(waitMs)).keys()], `log of c: ${cluster.logTail('c')}`).toEqual(['a', 'b', 'c']);
     await vi.waitUntil(() => hasLogged('c', success), waitMs);
   }
 
