@@ -72,7 +72,7 @@ it('grants a lock in order, with increasing fencing tokens', async () => {
   expect(last.fence).toBeGreaterThan(next.fence);
   expect([first, next, last].map(({ lost }) => lost.aborted)).toEqual([false, false, false]);
   await last.unlock();
-  await waitFor('no lock', 10_000, async () => (await listed('report')) === undefined || undefined);
+  expect(await listed('report')).toBeUndefined();
 });
 
 it('a failed or timed-out lock request names the holder and leaves nothing behind', async () => {

@@ -52,6 +52,8 @@ export const lockLimits = {
   waitersMax: 10_000,
   /** Waiters listed per lock. */
   waitersListedMax: 10,
+  /** Locks of ended leases that one page leaves out. This limits a read's work during a mass expiry. */
+  endedSkippedMax: 1_000,
 } as const;
 
 export interface LocksApiOptions {
@@ -196,13 +198,19 @@ export class LocksApi {
         read: (part) => locksIn(this.#table, namespace, part, afterName),
         nameOf: ({ name }) => name,
       });
+      // The leader removes an ended lease's claims in a later entry, which may follow the response to its holder.
+      const isLive = ({ leaseId }: LockOwner): boolean => replica.state.lease(leaseId)?.ended === false;
+      let skipped = 0;
       for (const lock of seen) {
         const waiters: LockOwner[] = [];
         let waiting = 0;
         for (const waiter of waitersIn(this.#table, lock)) {
+          if (!isLive(waiter)) continue;
           if (waiting < lockLimits.waitersListedMax) waiters.push(waiter);
           waiting += 1;
         }
+        const isFree = waiting === 0 && !isLive(lock.holder);
+        if (isFree && ++skipped <= lockLimits.endedSkippedMax) continue;
         bytes += [lock.holder, ...waiters].reduce((sum, owner) => sum + bytesOf(owner), lock.name.length);
         if (locks.length === pageSize || bytes > apiLimits.pageBytesMax) return { header, locks, more: true };
         locks.push({ ...lock, waiters, waiting });

@@ -1,0 +1,84 @@
+import { expect, it, vi } from 'vitest';
+import { assert } from '../../../src/base/assert.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { Admission } from '../../../src/registry/api/admission.ts';
+import { lockLimits, LocksApi } from '../../../src/registry/api/locks/locks-api.ts';
+import { encodeLockCommand, lockTableName } from '../../../src/core/state-machine/tables/lock-table.ts';
+import { ConfigDouble } from '../../kit/doubles/config-double.ts';
+import { caller } from '../../kit/doubles/traffic-double.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
+
+/** No leader task runs here, so an ended lease keeps its claims. */
+function member() {
+  const { replica } = new ConfigDouble();
+  const { clock, driver } = replica;
+  driver.raiseLevel(9);
+  const api = new LocksApi({
+    replica,
+    admission: new Admission(),
+    clock,
+    random: new SeededRandom(1),
+    access: permissiveAccess(),
+    quotas: new Quotas(),
+  });
+  const grant = (): number => {
+    const result = driver.apply({ kind: 'grant-lease', ttlMs: 60_000 });
+    assert(result.kind === 'lease-granted', 'a lease');
+    return result.leaseId;
+  };
+  const claim = (name: string, leaseId = grant()): number => {
+    const owner = { leaseId, identity: caller.actor, origin: '', reason: '' };
+    const command = encodeLockCommand({ kind: 'lock', namespace: 'stg', name, ...owner, call: 1, waits: true });
+    driver.apply({ kind: 'change-table', table: lockTableName, command });
+    return leaseId;
+  };
+  const revoke = (leaseId: number): unknown => driver.apply({ kind: 'revoke-lease', leaseId });
+  const list = (pageSize = 10) =>
+    api.list(
+      { namespace: 'stg', prefix: '', afterName: '', pageSize, consistency: 'linearizable', minRevision: 0 },
+      caller,
+    );
+  return { api, claim, grant, list, replica, revoke };
+}
+
+it('at locksMax, only a namespace with few locks gets another', async () => {
+  const { api, claim, grant, replica } = member();
+  const leaseId = grant();
+  for (let i = 1; i < lockLimits.locksMax / 100; i++) claim(`${i}`, leaseId);
+  const table = replica.state.table(lockTableName);
+  const count = table.count.bind(table);
+  vi.spyOn(table, 'count').mockImplementation((scope) => (scope === 'held' ? lockLimits.locksMax : count(scope)));
+  const lock = (namespace: string, name: string): Promise<unknown> =>
+    api.lock({ namespace, name, leaseId, reason: '', waitMs: 0 }, caller, new AbortController().signal);
+  await lock('stg', 'last');
+  await expect(lock('stg', 'further')).rejects.toThrow('100000 locks');
+  await expect(lock('default', 'further')).resolves.toHaveProperty('fence');
+});
+
+it('lists no released lock, and does not count it towards a page', async () => {
+  const { claim, list, revoke } = member();
+  revoke(claim('a'));
+  claim('b');
+  revoke(claim('c'));
+  expect(await list(1)).toMatchObject({ locks: [{ name: 'b' }], more: false });
+});
+
+it('lists a released lock only while a live lease waits for it', async () => {
+  const { claim, list, revoke } = member();
+  const [holder, cancelled, next] = [claim('job'), claim('job'), claim('job')];
+  revoke(cancelled);
+  revoke(holder);
+  expect((await list()).locks).toMatchObject([{ waiters: [{ leaseId: next }], waiting: 1 }]);
+  revoke(next);
+  expect((await list()).locks).toEqual([]);
+});
+
+it('leaves at most endedSkippedMax released locks out of a page', async () => {
+  const { claim, grant, list, revoke } = member();
+  const leaseId = grant();
+  for (let i = 0; i < lockLimits.endedSkippedMax; i++) claim(`${i}`, leaseId);
+  claim('last', leaseId);
+  revoke(leaseId);
+  expect((await list()).locks).toMatchObject([{ name: 'last' }]);
+});
