@@ -77,7 +77,8 @@ describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240
 
   /** Frees the disk once the member retries, or has logged `success` because LevelDB happened to delete a file. */
   async function expectRecovery(success: string): Promise<void> {
-    await vi.waitUntil(() => attempts() > 1 || hasLogged('c', success) || !cluster.isRunning('c'), waitMs);
+    // One attempt to create a state counts twice, since LevelDB also makes the directory.
+    await vi.waitUntil(() => attempts() > 2 || hasLogged('c', success) || !cluster.isRunning('c'), waitMs);
     rmSync(join(directory, 'c/ballast'));
     await put('last');
     expect([...(await cluster.converged(waitMs)).keys()], `log of c: ${cluster.logTail('c')}`).toEqual(['a', 'b', 'c']);
