@@ -50,9 +50,12 @@ it('callers use the secrets that a service names, and check its name', async () 
   await mesh.calledOnly('a');
   expect(mesh.flaws()).toEqual([]);
   // A connection that is open stays so.
+  const [portOfB, portOfC] = [await mesh.backends.start('b', demanding), await mesh.backends.start('c', demanding)];
   await secure('spiffe://example.com/other');
-  await mesh.known(await mesh.register('b', await mesh.backends.start('b', demanding)));
-  await mesh.client.deregister({ service: 'web', id: 'a' });
+  // Envoy keeps its former cluster until the new one has endpoints, so the first change may still meet the former name.
+  await mesh.known(await mesh.register('c', portOfC));
+  await mesh.known(await mesh.register('b', portOfB));
+  for (const id of ['a', 'c']) await mesh.client.deregister({ service: 'web', id });
   await mesh.allFail();
   for (const name of callerNames) expect([name, ...mesh.backends.callsOf(name)]).not.toContain('b');
 
