@@ -49,10 +49,10 @@ it('callers use the secrets that a service names, and check its name', async () 
   await mesh.callers.startWithTls();
   await mesh.calledOnly('a');
   expect(mesh.flaws()).toEqual([]);
-  // A connection that is open stays so.
+  // Open connections are not checked again, so only a new instance shows that callers check the name.
   const [portOfB, portOfC] = [await mesh.backends.start('b', demanding), await mesh.backends.start('c', demanding)];
   await secure('spiffe://example.com/other');
-  // Envoy keeps its former cluster until the new one has endpoints, so the first change may still meet the former name.
+  // Envoy follows the old policy until its new cluster has endpoints. Once it acknowledges c, it has switched.
   await mesh.known(await mesh.register('c', portOfC));
   await mesh.known(await mesh.register('b', portOfB));
   for (const id of ['a', 'c']) await mesh.client.deregister({ service: 'web', id });
