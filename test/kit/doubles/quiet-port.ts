@@ -1,14 +1,16 @@
+import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { Worker } from 'node:worker_threads';
+import { closedPort } from '../processes/free-ports.ts';
 
 const program = `
   const { createServer } = require('node:net');
   const { parentPort, workerData } = require('node:worker_threads');
   const server = createServer();
-  server.listen({ host: '127.0.0.1', port: 0, backlog: 1 }, () => {
-    parentPort.postMessage(server.address().port);
-    Atomics.wait(workerData, 0, 0);
+  server.listen({ host: '127.0.0.1', port: workerData.port, backlog: 1 }, () => {
+    parentPort.postMessage('listening');
+    Atomics.wait(workerData.halted, 0, 0);
     process.exit();
   });
 `;
@@ -32,11 +34,10 @@ export class QuietPort {
   /** Accepts connections but never responds. */
   static async mute(): Promise<QuietPort> {
     const halted = new Int32Array(new SharedArrayBuffer(4));
-    const worker = new Worker(program, { eval: true, workerData: halted });
-    const port = await new Promise<number>((resolve, reject) => {
-      worker.once('message', resolve);
-      worker.once('error', reject);
-    });
+    // The kernel reuses its ports, and late retries of an earlier test would count as connections to this one.
+    const port = await closedPort();
+    const worker = new Worker(program, { eval: true, workerData: { halted, port } });
+    await once(worker, 'message');
     return new QuietPort(port, worker, halted);
   }
 

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import protobuf from 'protobufjs';
+import { closedPort } from '../../processes/free-ports.ts';
 
 /** The fields of OTLP that tests look at. */
 const requestType = protobuf
@@ -62,8 +62,10 @@ export class Collector {
 
   static async start(): Promise<Collector> {
     const collector = new Collector();
-    await once(collector.#server.listen(0, '127.0.0.1'), 'listening');
-    collector.url = `http://127.0.0.1:${(collector.#server.address() as AddressInfo).port}`;
+    // Exporters retry after the collector has stopped, so no later test may get this port.
+    const port = await closedPort();
+    await once(collector.#server.listen(port, '127.0.0.1'), 'listening');
+    collector.url = `http://127.0.0.1:${port}`;
     return collector;
   }
 
