@@ -49,13 +49,13 @@ it('callers use the secrets that a service names, and check its name', async () 
   await mesh.callers.startWithTls();
   await mesh.calledOnly('a');
   expect(mesh.flaws()).toEqual([]);
-  // Open connections are not checked again, so only a new instance shows that callers check the name.
+  // Some callers keep their open connections, so only a new instance shows that all check the name.
   const [portOfB, portOfC] = [await mesh.backends.start('b', demanding), await mesh.backends.start('c', demanding)];
   await secure('spiffe://example.com/other');
   // Envoy follows the old policy until its new cluster has endpoints. Once it acknowledges c, it has switched.
   await mesh.known(await mesh.register('c', portOfC));
   await mesh.known(await mesh.register('b', portOfB));
-  for (const id of ['a', 'c']) await mesh.client.deregister({ service: 'web', id });
+  for (const id of ['a', 'c']) await mesh.known((await mesh.client.deregister({ service: 'web', id })).header.revision);
   await mesh.allFail();
   for (const name of callerNames) expect([name, ...mesh.backends.callsOf(name)]).not.toContain('b');
 

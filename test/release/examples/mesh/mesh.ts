@@ -67,8 +67,9 @@ export class Mesh {
     );
   }
 
-  /** Resolves once the calls of every caller fail. */
+  /** Resolves once every caller has had a new failure. */
   async allFail(): Promise<void> {
+    this.callers.failures.clear();
     await this.until('the calls of all callers to fail', () => this.callers.failures.size === callerNames.length);
   }
 
