@@ -8,7 +8,7 @@ import type { StateEngine } from '../core/storage/state/state-engine.ts';
 import { RollcallError } from '../domain/errors.ts';
 
 const retryMs = 500;
-/** The retry limit while the disk has free bytes, as when inodes run out. No warning would explain a longer wait. */
+/** The retry limit if the disk is not nearly full, as when inodes run out. No warning would explain a longer wait. */
 const unreportedRetriesMax = 10;
 
 export interface WaitOptions {
