@@ -3,6 +3,7 @@ import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { HeldSockets, heldTarget } from '../../../src/client/connection/held-sockets.ts';
 import { Client, credentials } from '@grpc/grpc-js';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 
 it('gives each socket its own signal, aborted when the channel closes', () => {
   const sockets = new HeldSockets();
@@ -14,9 +15,9 @@ it('gives each socket its own signal, aborted when the channel closes', () => {
 });
 
 it('closes the sockets that grpc-js opens', async () => {
-  const server = createServer().listen(0, '127.0.0.1');
+  const port = await closedPort();
+  const server = createServer().listen(port, '127.0.0.1');
   await once(server, 'listening');
-  const { port } = server.address() as { port: number };
   const sockets = new HeldSockets();
   const { target, options } = heldTarget(`127.0.0.1:${port}`, sockets);
   const client = new Client(target, credentials.createInsecure(), options);

@@ -11,6 +11,7 @@ import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 
 const closing: (() => void)[] = [];
 
@@ -110,7 +111,7 @@ async function rawInstance(
   onStream: (stream: ServerHttp2Stream, socket: Socket | undefined) => void,
 ): Promise<{ readonly port: number }> {
   let last: Socket | undefined;
-  const server = createServer().listen(0, '127.0.0.1');
+  const server = createServer().listen(await closedPort(), '127.0.0.1');
   server.on('connection', (socket: Socket) => (last = socket));
   server.on('stream', (stream) =>
     onStream(

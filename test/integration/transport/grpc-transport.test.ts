@@ -16,6 +16,7 @@ import { identityOf, Member, type MemberOptions, peerOf } from '../../kit/suppor
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { Relay } from './relay.ts';
 import { grpcRig, type TransportRig } from '../../kit/support/transport/rigs.ts';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 
 /** Random-looking bytes, the same in every run. */
 const noise = createHash('shake128', { outputLength: 50_000 }).digest();
@@ -370,10 +371,9 @@ describe('a connection', () => {
       socket.on('close', () => (open -= 1));
       socket.resume();
     });
-    await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
+    const port = await closedPort();
+    await new Promise<void>((resolve) => silent.listen(port, '127.0.0.1', resolve));
     ends.push(() => silent.close());
-    const address = silent.address();
-    const port = typeof address === 'object' && address !== null ? address.port : 0;
     const a = await member('a', { limits: { connectMsMax: 80 } });
     a.transport.setIdentity(identityOf(a), [{ memberId: 'b', address: `127.0.0.1:${port}`, directoryId: '' }]);
     await rig.until('a few attempts', () => taken >= 3);

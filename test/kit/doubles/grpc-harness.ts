@@ -14,6 +14,7 @@ import { EdgeRegistry } from './edge-registry.ts';
 import { TrafficDouble } from './traffic-double.ts';
 import { permissiveAccess } from './permissive-access.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
+import { closedPort } from '../processes/free-ports.ts';
 
 /** Records all observed events. */
 export class RecordingObserver implements GrpcObserver {
@@ -155,7 +156,7 @@ export class Harness {
 
   static async start(limits: Partial<GrpcLimits> = {}, port = 0, wire?: WireName): Promise<Harness> {
     const harness = new Harness(limits, wire);
-    harness.port = await harness.server.listen('127.0.0.1', port);
+    harness.port = await harness.server.listen('127.0.0.1', port === 0 ? await closedPort() : port);
     return harness;
   }
 
