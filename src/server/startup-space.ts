@@ -1,6 +1,8 @@
 import type { Clock } from '../base/clock.ts';
-import { DiskSpace } from '../core/storage/disk/disk-space.ts';
+import { compactionBytes, DiskSpace } from '../core/storage/disk/disk-space.ts';
 import type { Disk } from '../core/storage/disk/disk.ts';
+import { readPointer, stateName } from '../core/storage/state/state-pointer.ts';
+import { StorageError } from '../domain/errors.ts';
 
 const lookAgainMs = 1_000;
 
@@ -16,8 +18,10 @@ export interface StartupSpaceOptions {
 /** Resolves once there is enough free disk space to start. Releases the reserve before it waits. */
 export async function awaitStartupSpace({ disk, clock, onWait, isOver }: StartupSpaceOptions): Promise<void> {
   const space = new DiskSpace(disk);
+  const stateBytes = await activeStateBytes(disk);
   for (let hasWaited = false; !isOver(); ) {
-    const { freeBytes, reservedBytes, workBytes: neededBytes } = await space.read();
+    const { freeBytes, reservedBytes, workBytes } = await space.read();
+    const neededBytes = workBytes + compactionBytes(stateBytes);
     if (freeBytes >= neededBytes) return;
     if (reservedBytes > 0) {
       await space.release();
@@ -27,4 +31,24 @@ export async function awaitStartupSpace({ disk, clock, onWait, isOver }: Startup
     hasWaited = true;
     await new Promise<void>((resolve) => void clock.setTimer(lookAgainMs, resolve));
   }
+}
+
+/** The size of the tables and logs of the LevelDB that the member will open. */
+async function activeStateBytes(disk: Disk): Promise<number> {
+  let bytes = 0;
+  try {
+    const active = (await readPointer(disk, 'state'))?.active;
+    if (active === undefined) return 0;
+    const folder = `state/${stateName(active)}`;
+    for (const name of await disk.list(folder)) {
+      if (!/\.(?:ldb|log)$/.test(name)) continue;
+      const file = await disk.open(`${folder}/${name}`);
+      await file.close();
+      bytes += file.sizeBytes;
+    }
+  } catch (error) {
+    // Opening the state repairs or reports this.
+    if (!(error instanceof StorageError)) throw error;
+  }
+  return bytes;
 }

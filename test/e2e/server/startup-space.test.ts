@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { awaitStartupSpace } from '../../../src/server/startup-space.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 import { killOnExit, launcher, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
@@ -43,6 +44,28 @@ it('releases the reserve, then waits for disk space and reports that once', asyn
   expect(await started).toBe('started');
   capacityBytes = 21 * mib;
   expect(await start(true)).toBe('started');
+});
+
+it.each([
+  { state: 'a small state', tableMib: 17, neededMib: [28] },
+  { state: 'a large state', tableMib: 60, neededMib: [58] },
+  { state: 'a state with enough space', tableMib: 1, neededMib: [] },
+  { state: 'a corrupt pointer', tableMib: 17, pointer: 'garbage', neededMib: [] },
+])('counts the compaction that opening LevelDB can begin: $state', async ({ neededMib, pointer, tableMib }) => {
+  const disk = new MemoryDisk({ capacityBytes: () => (tableMib + 20) * mib });
+  for (const name of ['data-1', 'data-2']) await disk.makeDirectory(`state/${name}`);
+  await writePointer(disk, 'state', { active: 1, installed: undefined }, () => undefined);
+  if (pointer !== undefined) await disk.writeWhole('state/CURRENT-STATE', Buffer.from(pointer));
+  const sizes = { 'data-1/000008.ldb': tableMib, 'data-1/000009.log': 3, 'data-1/FLAT': 1, 'data-2/000005.ldb': 1 };
+  for (const [path, size] of Object.entries(sizes)) await disk.createZeroFilled(`state/${path}`, size * mib);
+  const clock = new ManualClock();
+  const waits: number[] = [];
+  const onWait = async ({ neededBytes }: { neededBytes: number }) => void waits.push(neededBytes / mib);
+  const ended = awaitStartupSpace({ disk, clock, onWait, isOver: () => waits.length > 0 });
+  await turns(settled);
+  clock.advance(1_000);
+  await ended;
+  expect(waits).toEqual(neededMib);
 });
 
 /** A small full disk, visible only to the member. Space is freed once the file `$1` exists. */

@@ -3,7 +3,7 @@ import { RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { RaftStatus } from '../../raft/status.ts';
 import type { MemberId } from '../../raft/types.ts';
-import type { SpaceReading } from '../../storage/disk/disk-space.ts';
+import { compactionBytes, type SpaceReading } from '../../storage/disk/disk-space.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { LeaderTask } from '../leader-task.ts';
 import type { ReplicaObserver } from '../events.ts';
@@ -16,8 +16,6 @@ const everyMs = 1_000;
 const restsMax = 10;
 /** Log retained for lagging members even on a full disk: two segments, since only whole ones are removed. */
 const logKeepBytesMin = 8 * mib;
-/** LevelDB compacts at most this much at a time, and needs space for a second copy of it. */
-const sortedBytesMax = 50 * mib;
 /** A snapshot waits this many measurements for free space; then its sender retries. */
 const snapshotWaits = 5;
 
@@ -121,7 +119,7 @@ export class FullDisk implements LeaderTask {
   /** Call it before a LevelDB write or log compaction. Until there is space, the log retains the changes. */
   async hasCapacity(work: 'flush' | 'cut' = 'flush'): Promise<boolean> {
     const { freeBytes, workBytes } = await this.#measure();
-    return freeBytes >= workBytes + (work === 'cut' ? 0 : Math.min(this.#options.storedBytes(), sortedBytesMax));
+    return freeBytes >= workBytes + (work === 'cut' ? 0 : compactionBytes(this.#options.storedBytes()));
   }
 
   /** Rejects if there is still no space for a snapshot after a while. */

@@ -13,6 +13,8 @@ export const limitBytesMax = 128 * mib;
 const reserveBytesMax = 16 * mib;
 /** After a failure, `reserve` skips this many calls, because each attempt writes megabytes. */
 const restsMax = 60;
+/** LevelDB compacts at most this much at a time. */
+const compactionBytesMax = 50 * mib;
 
 const levelText = 'No space left on device';
 
@@ -24,6 +26,11 @@ export function isDiskFullError(error: unknown): boolean {
   return (isError(cause) && 'code' in cause && cause.code === 'ENOSPC') || message.endsWith(levelText);
 }
 
+/** The space for LevelDB's second copy of the data that it compacts. Opening a state or a flush can begin that. */
+export function compactionBytes(stateBytes: number): number {
+  return Math.min(stateBytes, compactionBytesMax);
+}
+
 export interface SpaceReading {
   /** Without the reserve. */
   readonly freeBytes: number;
@@ -32,7 +39,7 @@ export interface SpaceReading {
   readonly limitBytes: number;
   /** Target size of the reserve. */
   readonly reserveBytes: number;
-  /** Minimum free space for a start or flush, since LevelDB cannot continue after ENOSPC. */
+  /** Minimum free space for a start or flush beyond `compactionBytes`, since LevelDB cannot continue after ENOSPC. */
   readonly workBytes: number;
 }
 
