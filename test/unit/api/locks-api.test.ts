@@ -5,6 +5,7 @@ import { Admission } from '../../../src/registry/api/admission.ts';
 import { lockLimits, LocksApi } from '../../../src/registry/api/locks/locks-api.ts';
 import { encodeLockCommand, lockTableName } from '../../../src/core/state-machine/tables/lock-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
+import { turns } from '../../kit/doubles/log-fixture.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
@@ -34,11 +35,8 @@ function member() {
     return leaseId;
   };
   const revoke = (leaseId: number): unknown => driver.apply({ kind: 'revoke-lease', leaseId });
-  const list = (pageSize = 10) =>
-    api.list(
-      { namespace: 'stg', prefix: '', afterName: '', pageSize, consistency: 'linearizable', minRevision: 0 },
-      caller,
-    );
+  const list = (pageSize = 10, consistency: 'linearizable' | 'stale' = 'stale') =>
+    api.list({ namespace: 'stg', prefix: '', afterName: '', pageSize, consistency, minRevision: 0 }, caller);
   return { api, claim, grant, list, replica, revoke };
 }
 
@@ -61,7 +59,7 @@ it('lists no released lock, and does not count it towards a page', async () => {
   revoke(claim('a'));
   claim('b');
   revoke(claim('c'));
-  expect(await list(1)).toMatchObject({ locks: [{ name: 'b' }], more: false });
+  expect(await list(1, 'linearizable')).toMatchObject({ locks: [{ name: 'b' }], more: false });
 });
 
 it('lists a released lock only while a live lease waits for it', async () => {
@@ -72,6 +70,30 @@ it('lists a released lock only while a live lease waits for it', async () => {
   expect((await list()).locks).toMatchObject([{ waiters: [{ leaseId: next }], waiting: 1 }]);
   revoke(next);
   expect((await list()).locks).toEqual([]);
+});
+
+it('a linearizable list waits until a released lock has passed on', async () => {
+  const { api, claim, list, replica, revoke } = member();
+  const [holder, next] = [claim('job'), claim('job')];
+  revoke(holder);
+  const listed = list(10, 'linearizable');
+  await turns(50);
+  await api.unlock({ namespace: 'stg', name: 'job', leaseId: holder }, caller);
+  const fence = replica.state.position.revision;
+  expect((await listed).locks).toMatchObject([{ fence, holder: { leaseId: next }, waiting: 0 }]);
+});
+
+it('a list waits at most handOverWaitMsMax for all its locks', async () => {
+  const { claim, list, replica, revoke } = member();
+  for (const name of ['a', 'b']) {
+    const holder = claim(name);
+    claim(name);
+    revoke(holder);
+  }
+  const listed = list(10, 'linearizable');
+  await turns(50);
+  replica.clock.advance(lockLimits.handOverWaitMsMax);
+  expect((await listed).locks).toMatchObject([{ waiting: 1 }, { waiting: 1 }]);
 });
 
 it('leaves at most endedSkippedMax released locks out of a page', async () => {

@@ -54,6 +54,8 @@ export const lockLimits = {
   waitersListedMax: 10,
   /** Locks of ended leases that one page leaves out. This limits a read's work during a mass expiry. */
   endedSkippedMax: 1_000,
+  /** How long a list waits for released locks to pass on. Well below a client's timeout for one attempt. */
+  handOverWaitMsMax: 1_000,
 } as const;
 
 export interface LocksApiOptions {
@@ -183,40 +185,75 @@ export class LocksApi {
   }
 
   list(request: ListLocksRequest, caller: Caller): Promise<LocksResponse> {
-    const { access, admission, replica } = this.#options;
-    const { afterName, namespace, pageSize, prefix } = request;
+    const { admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, request);
-      access.check('ListLocks', caller);
-      const header = readHeader(replica, request.consistency);
-      const locks: ListedLock[] = [];
-      let bytes = 0;
-      const seen = visibleRecords(access, caller, {
-        namespace,
-        prefix,
-        kind: 'lock',
-        read: (part) => locksIn(this.#table, namespace, part, afterName),
-        nameOf: ({ name }) => name,
-      });
-      // The leader removes an ended lease's claims in a later entry, which may follow the response to its holder.
-      const isLive = ({ leaseId }: LockOwner): boolean => replica.state.lease(leaseId)?.ended === false;
-      let skipped = 0;
-      for (const lock of seen) {
-        const waiters: LockOwner[] = [];
-        let waiting = 0;
-        for (const waiter of waitersIn(this.#table, lock)) {
-          if (!isLive(waiter)) continue;
-          if (waiting < lockLimits.waitersListedMax) waiters.push(waiter);
-          waiting += 1;
-        }
-        const isFree = waiting === 0 && !isLive(lock.holder);
-        if (isFree && ++skipped <= lockLimits.endedSkippedMax) continue;
-        bytes += [lock.holder, ...waiters].reduce((sum, owner) => sum + bytesOf(owner), lock.name.length);
-        if (locks.length === pageSize || bytes > apiLimits.pageBytesMax) return { header, locks, more: true };
-        locks.push({ ...lock, waiters, waiting });
-      }
-      return { header, locks, more: false };
+      const page = this.#page(request, caller);
+      const released = page.locks.filter(({ holder }) => !this.#isLive(holder));
+      if (request.consistency !== 'linearizable' || released.length === 0) return page;
+      await this.#untilHandedOver(released);
+      replica.assertServing();
+      return this.#page(request, caller);
     });
+  }
+
+  #page(request: ListLocksRequest, caller: Caller): LocksResponse {
+    const { access, replica } = this.#options;
+    const { afterName, namespace, pageSize, prefix } = request;
+    access.check('ListLocks', caller);
+    const header = readHeader(replica, request.consistency);
+    const locks: ListedLock[] = [];
+    let bytes = 0;
+    const seen = visibleRecords(access, caller, {
+      namespace,
+      prefix,
+      kind: 'lock',
+      read: (part) => locksIn(this.#table, namespace, part, afterName),
+      nameOf: ({ name }) => name,
+    });
+    let skipped = 0;
+    for (const lock of seen) {
+      const waiters: LockOwner[] = [];
+      let waiting = 0;
+      for (const waiter of waitersIn(this.#table, lock)) {
+        if (!this.#isLive(waiter)) continue;
+        if (waiting < lockLimits.waitersListedMax) waiters.push(waiter);
+        waiting += 1;
+      }
+      const isFree = waiting === 0 && !this.#isLive(lock.holder);
+      if (isFree && ++skipped <= lockLimits.endedSkippedMax) continue;
+      bytes += [lock.holder, ...waiters].reduce((sum, owner) => sum + bytesOf(owner), lock.name.length);
+      if (locks.length === pageSize || bytes > apiLimits.pageBytesMax) return { header, locks, more: true };
+      locks.push({ ...lock, waiters, waiting });
+    }
+    return { header, locks, more: false };
+  }
+
+  /** The leader removes an ended lease's claims in a later entry, which may follow the response to its holder. */
+  #isLive({ leaseId }: LockOwner): boolean {
+    return this.#options.replica.state.lease(leaseId)?.ended === false;
+  }
+
+  /** The next holder's fencing token is unknown until then. */
+  async #untilHandedOver(locks: readonly ListedLock[]): Promise<void> {
+    const { clock, replica } = this.#options;
+    const endMs = clock.monotonicMs() + lockLimits.handOverWaitMsMax;
+    const { signal } = new AbortController();
+    for (const lock of locks) {
+      const { leaseId } = lock.holder;
+      while (claimIn(this.#table, leaseId, lock) !== undefined) {
+        const ms = endMs - clock.monotonicMs();
+        if (ms <= 0) return;
+        const { revision } = replica.state.position;
+        await changeOrTimeout(replica, clock, {
+          table: lockTableName,
+          scope: leaseScope(leaseId),
+          revision,
+          ms,
+          signal,
+        });
+      }
+    }
   }
 
   get #table(): ReturnType<Replica['state']['table']> {
