@@ -58,6 +58,7 @@ import { waitingDisk, waitingEngine } from './waiting-storage.ts';
 import type { ProcessMemory } from './memory/process-memory.ts';
 import { type MemoryShares, memoryShares } from './memory/shares.ts';
 import type { Validity } from '../domain/security/certificate-age.ts';
+import type { SpaceWait } from './startup-space.ts';
 import type { TlsPaths } from './tls-files.ts';
 import { threadReader } from './reader-thread.ts';
 import { hasThreads } from './worker-start.ts';
@@ -147,6 +148,8 @@ export interface MemberOptions
   readonly xdsObserver?: XdsObserver;
   /** Called for each durable write of the log, the hard state and other small files. */
   readonly onDiskWrite: OnDiskWrite;
+  /** Called if the disk has no space to open the state. Default: the start fails. */
+  readonly awaitSpace?: (wait: SpaceWait) => Promise<void>;
   /** Called once if consensus has its own thread: whether the system gives that a higher priority. */
   readonly onPriority: (isRaised: boolean) => void;
   /** Run consensus on its own thread, if possible: see hasThreads. */
@@ -253,11 +256,12 @@ export class Member {
    * cannot be read.
    */
   static async open(options: MemberOptions): Promise<Member> {
-    const { clock, dataDirectory: root, isTemporary } = options;
+    const { awaitSpace, clock, dataDirectory: root, isTemporary } = options;
     const lock = await lockDirectory(root);
     try {
       const made: { member?: Member } = {};
       const mayWait = (): boolean => made.member?.replica.phase === 'serving';
+      const isOver = (): boolean => made.member?.replica.phase !== 'forming';
       const waiting = { clock, disk: await NodeDisk.open(root, isTemporary), mayWait };
       const disk = measuredDisk(waitingDisk(waiting), clock, options.onDiskWrite);
       // Completes a restore that was interrupted after it had written all its files.
@@ -271,7 +275,10 @@ export class Member {
         ...options,
         unflushedBytesMax: Math.min(options.unflushedBytesMax, memoryShares(options.memory?.budgetBytes).unflushed),
         consensus,
-        storage,
+        storage: {
+          ...storage,
+          awaitSpace: awaitSpace && ((failures) => awaitSpace({ failures, isOver, space: storage.space })),
+        },
         observer: {
           event: (event) => {
             // A fenced member serves nothing: its watches must continue on other members.

@@ -8,7 +8,6 @@ import type { DnsServer } from '../frontends/dns/dns-server.ts';
 import { type HealthReport, healthOf, isReady, waitingHealth } from '../frontends/http/health-report.ts';
 import { HttpServer } from '../daemon/http/http-server.ts';
 import { operatingRoutes } from '../daemon/http/operating-routes.ts';
-import type { RecordedMembership } from '../core/replica/membership/cluster-admin.ts';
 import type { ReplicaEvent } from '../core/replica/events.ts';
 import { GrpcTelemetry } from './telemetry/grpc-telemetry.ts';
 import { type Log, openLog } from '../daemon/telemetry/logger.ts';
@@ -25,7 +24,6 @@ import { AgentDrain } from './agent-drain.ts';
 import { Audit } from './audit.ts';
 import { enforceAdvice, mayLosePermissions } from './auth-config.ts';
 import { BackupDirectory } from './backup-directory.ts';
-import type { AutoJoinOptions } from '../core/replica/membership/joining.ts';
 import type { MemberConfig } from './config.ts';
 import { formatHostPort, type HostPort } from '../daemon/config/config-fields.ts';
 import { checkAccess } from './directory-owner.ts';
@@ -40,55 +38,14 @@ import { OutageLog } from './outage-log.ts';
 import { ownNames } from './own-names.ts';
 import { type LogLine, logLineOf } from './replica-log.ts';
 import { NodeDisk } from '../core/storage/disk/node-disk.ts';
-import { awaitStartupSpace } from './startup-space.ts';
+import { awaitStartupSpace, type SpaceWait } from './startup-space.ts';
 import { ScheduledBackups } from './scheduled-backups.ts';
 import { priorityText } from './thread-priority.ts';
 import { webServer, type WebServerOptions } from './web-server.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
-
-export interface RunOptions {
-  /** The program version, shown by `cluster status`. */
-  readonly version: string;
-  /** An additional address that serves the same routes as `listen.web`. */
-  readonly furtherWeb?: HostPort;
-  /** Every SIGHUP stops the member. Default: only that of a closed terminal. */
-  readonly stopsOnHangup?: boolean;
-  /** Called right before the member listens for clients and peers. */
-  readonly releasePorts?: () => Promise<void>;
-  /** Called once the member serves: addresses as `host:port`. */
-  readonly onReady?: (info: ReadyInfo) => void;
-  /** If present, an empty directory joins a running cluster instead of forming a new one. */
-  readonly join?: JoinRun;
-  /** If present, a member whose directory is lost joins its cluster again. */
-  readonly rejoin?: JoinRun;
-  /** If present, an empty member joins a cluster that other initial members have without it. */
-  readonly autoJoin?: JoinRun & Pick<AutoJoinOptions, 'clusters'>;
-}
-
-/** Where a member listens. */
-export interface ReadyInfo {
-  readonly clientAddress: string;
-  readonly httpAddress: string;
-  /** Undefined: the configuration has no `listen.web`. */
-  readonly webAddress: string | undefined;
-  /** Undefined: there is no `RunOptions.furtherWeb`. */
-  readonly furtherWebAddress: string | undefined;
-  /** Undefined: the configuration has no `listen.dns`. */
-  readonly dnsAddress: string | undefined;
-}
+import type { ReadyInfo, RunOptions } from './run-options.ts';
 
 type HttpAddresses = Omit<ReadyInfo, 'clientAddress'>;
-
-/** How a member joins a running cluster. */
-interface JoinRun {
-  /** The member stays a learner. */
-  readonly learner: boolean;
-  /**
-   * Asks the cluster to add the member that listens for peers at this address, and retries until it has. Rejects with
-   * RollcallError if the cluster rejects the member.
-   */
-  readonly request: (peerAddress: string) => Promise<RecordedMembership>;
-}
 
 /** How often to check whether the member serves, if there are no events, ms. */
 const healthEveryMs = 1_000;
@@ -138,6 +95,7 @@ class MemberRun {
   /** Checks whether the member serves, for the health service and the log. */
   #look: () => void = () => undefined;
   #lookDue = false;
+  #lacksSpace = false;
   #stopping = false;
   #failed = false;
   #finish: (exitCode: number) => void = () => undefined;
@@ -184,7 +142,7 @@ class MemberRun {
     await checkAccess(dataDirectory);
     this.#tls = await this.#openTls();
     if (this.#stopping) return this.#finish(0);
-    await this.#awaitCapacity();
+    await this.#awaitCapacity({ isOver: () => this.#stopping });
     if (this.#stopping) return this.#finish(0);
     const memory = openMemory(this.#config.limits.memoryBytes, this.#clock, (line) => this.#writeLog(line));
     this.#opening = memory.during(this.#open(memory));
@@ -211,18 +169,20 @@ class MemberRun {
   }
 
   /** Waits for free disk space to avoid a crash loop. The health endpoints respond meanwhile. */
-  async #awaitCapacity(): Promise<void> {
+  async #awaitCapacity(wait: SpaceWait): Promise<void> {
     const { dataDirectory } = this.#config;
     await awaitStartupSpace({
       disk: await NodeDisk.open(dataDirectory),
       clock: this.#clock,
       onWait: async (facts) => {
+        this.#lacksSpace = true;
         this.#log.logger.error(facts, `waits for ${freeSpaceOn(dataDirectory)}`);
         this.#metrics.diskFreeBytes.set(facts.freeBytes);
         await this.#startHttp();
       },
-      isOver: () => this.#stopping,
+      ...wait,
     });
+    this.#lacksSpace = false;
   }
 
   async #openTls(): Promise<MemberTls | undefined> {
@@ -292,6 +252,7 @@ class MemberRun {
       xdsObserver: this.#mesh,
       onRemoteContact: this.#mesh.remoteContact,
       onDiskWrite: diskWriteRecorder(telemetry),
+      awaitSpace: (wait) => this.#awaitCapacity(wait),
       onPriority: (isRaised) => logger.info(priorityText(isRaised)),
       consensusThread: config.consensusThread,
     });
@@ -381,7 +342,7 @@ class MemberRun {
     if (this.#httpAddress !== undefined) return this.#httpAddress;
     const health = (): HealthReport => {
       const { dataDirectory, memberId } = this.#config;
-      return this.#member === undefined
+      return this.#member === undefined || this.#lacksSpace
         ? waitingHealth(memberId, freeSpaceOn(dataDirectory))
         : healthOf(this.#member.status());
     };

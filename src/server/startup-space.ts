@@ -8,6 +8,10 @@ const lookAgainMs = 1_000;
 
 export interface StartupSpaceOptions {
   readonly disk: Disk;
+  /** That of an open member, which must know if its reserve is released. */
+  readonly space?: DiskSpace;
+  /** How often the state has failed to open for lack of space. Each failure adds the space for a compaction. */
+  readonly failures?: number;
   readonly clock: Clock;
   /** Called once, if the start has to wait. */
   readonly onWait: (facts: { readonly freeBytes: number; readonly neededBytes: number }) => Promise<void>;
@@ -15,13 +19,15 @@ export interface StartupSpaceOptions {
   readonly isOver: () => boolean;
 }
 
+export type SpaceWait = Pick<StartupSpaceOptions, 'failures' | 'isOver' | 'space'>;
+
 /** Resolves once there is enough free disk space to start. Releases the reserve before it waits. */
-export async function awaitStartupSpace({ disk, clock, onWait, isOver }: StartupSpaceOptions): Promise<void> {
-  const space = new DiskSpace(disk);
-  const stateBytes = await activeStateBytes(disk);
+export async function awaitStartupSpace(options: StartupSpaceOptions): Promise<void> {
+  const { disk, clock, failures = 0, onWait, isOver, space = new DiskSpace(disk) } = options;
+  const extraBytes = failures === 0 ? 0 : failures * compactionBytes(await activeStateBytes(disk));
   for (let hasWaited = false; !isOver(); ) {
     const { freeBytes, reservedBytes, workBytes } = await space.read();
-    const neededBytes = workBytes + compactionBytes(stateBytes);
+    const neededBytes = workBytes + extraBytes;
     if (freeBytes >= neededBytes) return;
     if (reservedBytes > 0) {
       await space.release();

@@ -10,7 +10,7 @@ import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { FileError } from '../../base/text/file-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
-import type { ReadyInfo } from '../../server/run-member.ts';
+import type { ReadyInfo } from '../../server/run-options.ts';
 import { startWorkerEarly } from '../../server/worker-start.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';

@@ -1,11 +1,15 @@
 import { StorageError } from '../../domain/errors.ts';
 import type { LogBase, MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
+import { isDiskFullError } from '../storage/disk/disk-space.ts';
 import { loadState } from '../storage/state/state-loader.ts';
 import type { StateDirectory, StateCheckpoint, StateStore } from '../storage/state/state-store.ts';
 import type { ConsensusPort, RecoveredConsensus } from './consensus/consensus-port.ts';
 import { loadStartupCache, type UnverifiedCache } from './cached-startup.ts';
 import type { FlushedState, ServingStorage } from './storage.ts';
+
+/** After these, free bytes are not what the disk lacks: it may have run out of inodes. */
+const spaceWaitsMax = 3;
 
 interface LostState {
   readonly from: 'log' | 'leader';
@@ -47,7 +51,7 @@ export async function recover(
   const reading = consensus.readAhead().catch(() => undefined);
   let opened: Opened & Rebuild;
   try {
-    opened = await openOrRebuild(storage, createState, throwIfAborted);
+    opened = await openWhenItFits(storage, createState, throwIfAborted);
   } finally {
     await reading;
   }
@@ -92,6 +96,23 @@ type Opened =
 interface Rebuild {
   readonly rebuilt?: string;
   readonly rebuildFailure?: string;
+}
+
+/** Opening LevelDB may begin a compaction that fills the disk. Only an attempt shows whether one is due. */
+async function openWhenItFits(
+  storage: ServingStorage,
+  createState: () => Registry,
+  throwIfAborted: () => void,
+): Promise<Opened & Rebuild> {
+  for (let failures = 1; ; failures++) {
+    try {
+      return await openOrRebuild(storage, createState, throwIfAborted);
+    } catch (error) {
+      if (!isDiskFullError(error) || storage.awaitSpace === undefined || failures > spaceWaitsMax) throw error;
+    }
+    await storage.awaitSpace(failures);
+    throwIfAborted();
+  }
 }
 
 async function openOrRebuild(

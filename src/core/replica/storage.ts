@@ -42,7 +42,10 @@ export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' |
 export type ServingStorage = Pick<
   ReplicaStorage,
   'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'rebuildState' | 'space'
->;
+> & {
+  /** Waits for free space, or a stop, after the state has failed to open that often. Default: the start fails. */
+  readonly awaitSpace?: ((failures: number) => Promise<void>) | undefined;
+};
 
 /**
  * The durable parts of one member, opened in the order that recovery needs. The server uses the real disk, tests use

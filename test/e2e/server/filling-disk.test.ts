@@ -91,6 +91,25 @@ describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240
     await expectRecovery(compacted);
   });
 
+  async function restartUntilItWaits(): Promise<void> {
+    await cluster.kill('c', 'SIGTERM');
+    fillBefore('state/CURRENT-STATE.new', 'state');
+    cluster.start('c');
+    await vi.waitUntil(() => hasLogged('c', 'waits for room') || !cluster.isRunning('c'), waitMs);
+  }
+
+  it('waits if its state cannot open, and says so', async () => {
+    await restartUntilItWaits();
+    const health = await fetch(`http://127.0.0.1:${cluster.members[2]?.http}/healthz`);
+    expect([health.status, await health.text()]).toEqual([503, expect.stringContaining('waits for room')]);
+    await expectRecovery('waits for room');
+  });
+
+  it('stops while it waits to open its state', async () => {
+    await restartUntilItWaits();
+    expect(await cluster.kill('c', 'SIGTERM')).toBe(0);
+  });
+
   it.each([
     ['state/data-2', 'state'],
     // Each start writes this file too.

@@ -47,11 +47,13 @@ it('releases the reserve, then waits for disk space and reports that once', asyn
 });
 
 it.each([
+  { state: 'no failure yet', failures: 0, tableMib: 17, neededMib: [] },
+  { state: 'a second failure', failures: 2, tableMib: 17, neededMib: [48] },
   { state: 'a small state', tableMib: 17, neededMib: [28] },
   { state: 'a large state', tableMib: 60, neededMib: [58] },
   { state: 'a state with enough space', tableMib: 1, neededMib: [] },
   { state: 'a corrupt pointer', tableMib: 17, pointer: 'garbage', neededMib: [] },
-])('counts the compaction that opening LevelDB can begin: $state', async ({ neededMib, pointer, tableMib }) => {
+])('adds space for a compaction after a failure: $state', async ({ failures = 1, neededMib, pointer, tableMib }) => {
   const disk = new MemoryDisk({ capacityBytes: () => (tableMib + 20) * mib });
   for (const name of ['data-1', 'data-2']) await disk.makeDirectory(`state/${name}`);
   await writePointer(disk, 'state', { active: 1, installed: undefined }, () => undefined);
@@ -61,7 +63,7 @@ it.each([
   const clock = new ManualClock();
   const waits: number[] = [];
   const onWait = async ({ neededBytes }: { neededBytes: number }) => void waits.push(neededBytes / mib);
-  const ended = awaitStartupSpace({ disk, clock, onWait, isOver: () => waits.length > 0 });
+  const ended = awaitStartupSpace({ disk, clock, failures, onWait, isOver: () => waits.length > 0 });
   await turns(settled);
   clock.advance(1_000);
   await ended;

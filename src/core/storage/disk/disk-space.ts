@@ -13,7 +13,7 @@ export const limitBytesMax = 128 * mib;
 const reserveBytesMax = 16 * mib;
 /** After a failure, `reserve` skips this many calls, because each attempt writes megabytes. */
 const restsMax = 60;
-/** LevelDB compacts at most this much at a time. */
+/** An estimate of the most that LevelDB compacts at a time. */
 const compactionBytesMax = 50 * mib;
 
 const levelText = 'No space left on device';

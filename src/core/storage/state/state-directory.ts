@@ -44,7 +44,13 @@ export async function openStateDirectory(options: StateDirectoryOptions): Promis
   await makeFolder(options.disk, folder);
   const found = await find(options, folder);
   const directory = new PointedStateDirectory(options, folder, found);
-  await directory.begin(found);
+  try {
+    await directory.begin(found);
+  } catch (error) {
+    // LevelDB's lock would fail another attempt of this process.
+    await directory.close().catch(() => undefined);
+    throw error;
+  }
   return directory;
 }
 
