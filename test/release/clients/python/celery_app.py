@@ -4,7 +4,11 @@ import threading
 import time
 
 import shop
-from celery import Celery, signals
+from celery import Celery, platforms, signals
+
+# Celery has Linux kill a worker whose parent ends. With this broker, the parent of
+# a recycled worker is a thread that ends early in a warm shutdown.
+platforms.set_pdeathsig = lambda _: None
 
 app = Celery(broker="memory://")
 app.conf.update(
