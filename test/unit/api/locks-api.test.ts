@@ -35,9 +35,15 @@ function member() {
     return leaseId;
   };
   const revoke = (leaseId: number): unknown => driver.apply({ kind: 'revoke-lease', leaseId });
-  const list = (pageSize = 10, consistency: 'linearizable' | 'stale' = 'stale') =>
+  const list = (pageSize = 10, consistency: 'linearizable' | 'stale' = 'linearizable') =>
     api.list({ namespace: 'stg', prefix: '', afterName: '', pageSize, consistency, minRevision: 0 }, caller);
-  return { api, claim, grant, list, replica, revoke };
+  const listAfterTimeout = async () => {
+    const listed = list();
+    await turns(50);
+    clock.advance(lockLimits.handOverWaitMsMax);
+    return listed;
+  };
+  return { api, claim, grant, list, listAfterTimeout, replica, revoke };
 }
 
 it('at locksMax, only a namespace with few locks gets another', async () => {
@@ -59,15 +65,15 @@ it('lists no released lock, and does not count it towards a page', async () => {
   revoke(claim('a'));
   claim('b');
   revoke(claim('c'));
-  expect(await list(1, 'linearizable')).toMatchObject({ locks: [{ name: 'b' }], more: false });
+  expect(await list(1)).toMatchObject({ locks: [{ name: 'b' }], more: false });
 });
 
 it('lists a released lock only while a live lease waits for it', async () => {
-  const { claim, list, revoke } = member();
+  const { claim, list, listAfterTimeout, revoke } = member();
   const [holder, cancelled, next] = [claim('job'), claim('job'), claim('job')];
   revoke(cancelled);
   revoke(holder);
-  expect((await list()).locks).toMatchObject([{ waiters: [{ leaseId: next }], waiting: 1 }]);
+  expect((await listAfterTimeout()).locks).toMatchObject([{ waiters: [{ leaseId: next }], waiting: 1 }]);
   revoke(next);
   expect((await list()).locks).toEqual([]);
 });
@@ -76,31 +82,29 @@ it('a linearizable list waits until a released lock has passed on', async () => 
   const { api, claim, list, replica, revoke } = member();
   const [holder, next] = [claim('job'), claim('job')];
   revoke(holder);
-  const listed = list(10, 'linearizable');
+  const listed = list();
   await turns(50);
   await api.unlock({ namespace: 'stg', name: 'job', leaseId: holder }, caller);
   const fence = replica.state.position.revision;
   expect((await listed).locks).toMatchObject([{ fence, holder: { leaseId: next }, waiting: 0 }]);
 });
 
-it('a list waits at most handOverWaitMsMax for all its locks', async () => {
-  const { claim, list, replica, revoke } = member();
+it('a list waits at most handOverWaitMsMax for all its locks, and a stale list does not wait', async () => {
+  const { claim, list, listAfterTimeout, revoke } = member();
   for (const name of ['a', 'b']) {
     const holder = claim(name);
     claim(name);
     revoke(holder);
   }
-  const listed = list(10, 'linearizable');
-  await turns(50);
-  replica.clock.advance(lockLimits.handOverWaitMsMax);
-  expect((await listed).locks).toMatchObject([{ waiting: 1 }, { waiting: 1 }]);
+  expect((await list(10, 'stale')).locks).toHaveLength(2);
+  expect((await listAfterTimeout()).locks).toMatchObject([{ waiting: 1 }, { waiting: 1 }]);
 });
 
 it('leaves at most endedSkippedMax released locks out of a page', async () => {
-  const { claim, grant, list, revoke } = member();
+  const { claim, grant, listAfterTimeout, revoke } = member();
   const leaseId = grant();
   for (let i = 0; i < lockLimits.endedSkippedMax; i++) claim(`${i}`, leaseId);
   claim('last', leaseId);
   revoke(leaseId);
-  expect((await list()).locks).toMatchObject([{ name: 'last' }]);
+  expect((await listAfterTimeout()).locks).toMatchObject([{ name: 'last' }]);
 });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
-import { loadRegistry } from '../../../src/core/replica/recovery.ts';
+import { loadRegistry, recover } from '../../../src/core/replica/recovery.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
@@ -78,4 +79,26 @@ describe('a stored registry', () => {
       if (next !== undefined) medium.misdirect(key, next.key);
     });
   });
+});
+
+it.each([
+  ['No space left on device', [1, 2, 3]],
+  ['Input/output error', []],
+])('a start that keeps failing with "%s" waits after the failures %j, and then ends', async (message, expected) => {
+  const error = new StorageError('io', 'state', message);
+  const waits: number[] = [];
+  const storage = {
+    openState: () => Promise.reject(error),
+    awaitSpace: async (failures: number) => void waits.push(failures),
+  };
+  const consensus = { readAhead: () => Promise.resolve() };
+  const recovered = recover(
+    'a',
+    storage as never,
+    consensus as never,
+    () => new RegistryState(),
+    () => undefined,
+  );
+  await expect(recovered).rejects.toBe(error);
+  expect(waits).toEqual(expected);
 });
