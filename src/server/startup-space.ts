@@ -8,7 +8,7 @@ const lookAgainMs = 1_000;
 
 export interface StartupSpaceOptions {
   readonly disk: Disk;
-  /** That of an open member, which must know if its reserve is released. */
+  /** An open member passes its own, which caches the size of the reserve. */
   readonly space?: DiskSpace;
   /** How often the state has failed to open for lack of space. Each failure adds the space for a compaction. */
   readonly failures?: number;

@@ -14,7 +14,7 @@ const unreportedRetriesMax = 10;
 export interface WaitOptions {
   readonly clock: Clock;
   readonly disk: Disk;
-  /** False during the start, when nothing releases the reserve, and during the stop. */
+  /** False during the start, which has its own wait in startup-space.ts, and during the stop. */
   readonly mayWait: () => boolean;
 }
 

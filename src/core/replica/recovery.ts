@@ -8,7 +8,7 @@ import type { ConsensusPort, RecoveredConsensus } from './consensus/consensus-po
 import { loadStartupCache, type UnverifiedCache } from './cached-startup.ts';
 import type { FlushedState, ServingStorage } from './storage.ts';
 
-/** After these, free bytes are not what the disk lacks: it may have run out of inodes. */
+/** Limits the retries, since more free bytes do not help a disk that has run out of inodes. */
 const spaceWaitsMax = 3;
 
 interface LostState {

@@ -43,7 +43,7 @@ export type ServingStorage = Pick<
   ReplicaStorage,
   'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'rebuildState' | 'space'
 > & {
-  /** Waits for free space, or a stop, after the state has failed to open that often. Default: the start fails. */
+  /** Resolves when there is space to retry opening the state, or the member stops. If absent, the start fails. */
   readonly awaitSpace?: ((failures: number) => Promise<void>) | undefined;
 };
 

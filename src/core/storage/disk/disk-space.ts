@@ -26,7 +26,7 @@ export function isDiskFullError(error: unknown): boolean {
   return (isError(cause) && 'code' in cause && cause.code === 'ENOSPC') || message.endsWith(levelText);
 }
 
-/** The space for LevelDB's second copy of the data that it compacts. Opening a state or a flush can begin that. */
+/** The free space that a LevelDB compaction needs for its output. An open or a flush can trigger one. */
 export function compactionBytes(stateBytes: number): number {
   return Math.min(stateBytes, compactionBytesMax);
 }
@@ -39,7 +39,7 @@ export interface SpaceReading {
   readonly limitBytes: number;
   /** Target size of the reserve. */
   readonly reserveBytes: number;
-  /** Minimum free space for a start or flush beyond `compactionBytes`, since LevelDB cannot continue after ENOSPC. */
+  /** Minimum free space for a start or flush, since LevelDB cannot continue after ENOSPC. */
   readonly workBytes: number;
 }
 

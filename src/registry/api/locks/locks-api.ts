@@ -234,7 +234,7 @@ export class LocksApi {
     return this.#options.replica.state.lease(leaseId)?.ended === false;
   }
 
-  /** The next holder's fencing token is unknown until then. */
+  /** A list must wait, because only the hand-over sets the next holder's fencing token. */
   async #untilHandedOver(locks: readonly ListedLock[]): Promise<void> {
     const { clock, replica } = this.#options;
     const endMs = clock.monotonicMs() + lockLimits.handOverWaitMsMax;
