@@ -126,6 +126,30 @@ func TestCacheHasValidSettingsWithoutSecrets(t *testing.T) {
 	})
 }
 
+func TestCacheDropsANewSecretWhileSettingsAreInvalid(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		scripted(t, Config{CacheDirectory: t.TempDir()}, func(t *testing.T, n *Network, c *Client) {
+			call, _ := openView(n, c, "token=x", "a=1")
+			call.Send(batch(delta, 6, "a=2")) // Waits for the next write.
+			invalid := batch(snapshot, 7, "token=x", "a=invalid", "b=1")
+			invalid.Entries[0].Secret = true
+			if restarts {
+				c.Close()
+				c = connect(n, c.config)
+				result := startView(c)
+				n.Accept(pb.MethodWatchConfig).Send(invalid)
+				Is(t, errorOf(result()), ErrInvalidSettings)
+			} else {
+				call.Send(invalid)
+			}
+			c.Close()
+			view, err := startView(connect(n, c.config))()
+			Check(t, err)
+			Equal(t, view.Get(), "map[a:2]")
+		})
+	}
+}
+
 func TestLogOmitsTheMessageOfTheParser(t *testing.T) {
 	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
 		var log strings.Builder

@@ -124,11 +124,26 @@ func (w *settingsWatch) apply(last *pb.WatchConfigResponse, batch []*pb.ConfigEn
 	defer w.mu.Unlock()
 	entries := slices.Collect(maps.Values(w.entries))
 	if err := w.publish(entries); err != nil {
+		if slices.ContainsFunc(entries, (*pb.ConfigEntry).GetSecret) {
+			w.removeCachedSecrets()
+		}
 		w.reject(err)
 		return
 	}
 	entries = slices.DeleteFunc(entries, (*pb.ConfigEntry).GetSecret)
 	w.client.cache.Store(w.cacheKey(), &pb.ListConfigResponse{Header: w.position, Entries: entries})
+}
+
+// removeCachedSecrets drops the keys that have become secret since the parser last accepted the settings.
+func (w *settingsWatch) removeCachedSecrets() {
+	cached := &pb.ListConfigResponse{}
+	w.client.cache.Update(w.cacheKey(), cached, func() bool {
+		count := len(cached.Entries)
+		cached.Entries = slices.DeleteFunc(cached.Entries, func(entry *pb.ConfigEntry) bool {
+			return w.entries[entry.Key].GetSecret()
+		})
+		return len(cached.Entries) < count
+	})
 }
 
 func (w *settingsWatch) publish(entries []*pb.ConfigEntry) *Error {

@@ -26,6 +26,8 @@ export interface CacheFile<Value> {
   read(options?: { readonly isQuiet: boolean }): { readonly value: Value; readonly ageMs: number } | undefined;
   /** Saves in the background. A failure is only a warning. */
   write(value: Value): void;
+  /** Like `write`, for a change of the last saved value, which keeps its age. `change` returns undefined for none. */
+  update(change: (saved: Value) => Value | undefined): void;
 }
 
 interface Content<Value> {
@@ -41,6 +43,7 @@ export class CacheFiles {
   readonly #options: CacheOptions;
   readonly #directory: string;
   readonly #paths = new Set<string>();
+  /** A content stays here until its write has ended. */
   readonly #pending = new Map<string, Content<unknown>>();
   readonly #closed = new AbortController();
   #isWriting = false;
@@ -55,7 +58,20 @@ export class CacheFiles {
   file<Value>(kind: 'instances' | 'settings', query: object): CacheFile<Value> {
     const name = digest([format, this.#options.servers.toSorted(), query]).slice(0, 32);
     const path = join(this.#directory, `${kind}-${name}.json`);
-    return { read: (options) => this.#read(path, options?.isQuiet), write: (value) => this.#queue(path, value) };
+    const { clock } = this.#options;
+    return {
+      read: (options) => {
+        const saved = this.#read<Value>(path, options?.isQuiet);
+        return saved && { value: saved.value, ageMs: Math.max(0, clock.wallMs() - saved.savedMs) };
+      },
+      write: (value) => this.#queue(path, { savedMs: clock.wallMs(), value }),
+      update: (change) => {
+        const saved = (this.#pending.get(path) as Content<Value> | undefined) ?? this.#read<Value>(path, true);
+        if (saved === undefined) return;
+        const value = change(saved.value);
+        if (value !== undefined) this.#queue(path, { savedMs: saved.savedMs, value });
+      },
+    };
   }
 
   /** Writes pending results without further delay. */
@@ -63,11 +79,11 @@ export class CacheFiles {
     this.#closed.abort();
   }
 
-  #read<Value>(path: string, isQuiet = false): ReturnType<CacheFile<Value>['read']> {
+  #read<Value>(path: string, isQuiet = false): Content<Value> | undefined {
     try {
       const { content, sha256 } = JSON.parse(readFileSync(path, 'utf8')) as { content: Content<Value>; sha256: string };
       if (sha256 !== digest(content)) throw new Error('wrong checksum');
-      return { value: content.value, ageMs: Math.max(0, this.#options.clock.wallMs() - content.savedMs) };
+      return content;
     } catch (error) {
       const { code, syscall } = error as NodeJS.ErrnoException;
       const problem = syscall === undefined ? 'is corrupt; the next answer replaces it' : `cannot be read (${code})`;
@@ -76,25 +92,24 @@ export class CacheFiles {
     }
   }
 
-  #queue(path: string, value: unknown): void {
+  #queue(path: string, content: Content<unknown>): void {
     const max = clientLimits.cacheFilesMax;
     if (this.#paths.size >= max && !this.#paths.has(path)) {
       return this.#warnOnce(`this client has written ${max} files, the maximum; further queries are not cached`);
     }
     this.#paths.add(path);
-    this.#pending.set(path, { savedMs: this.#options.clock.wallMs(), value });
+    this.#pending.set(path, content);
     if (!this.#isWriting) void this.#writePending();
   }
 
   async #writePending(): Promise<void> {
     this.#isWriting = true;
     while (this.#pending.size > 0) {
-      const batch = [...this.#pending];
-      this.#pending.clear();
-      for (const [path, content] of batch) {
+      for (const [path, content] of Array.from(this.#pending)) {
         await this.#write(path, content).catch(({ code }: NodeJS.ErrnoException) =>
           this.#warnOnce(`${code}; check its permissions and free space`),
         );
+        if (this.#pending.get(path) === content) this.#pending.delete(path);
       }
       await pause(this.#options.clock, clientLimits.cacheWriteIntervalMs, this.#closed.signal);
     }

@@ -98,6 +98,39 @@ def test_a_start_uses_the_cache_then_a_stale_list_then_the_watch(
         until(lambda: settings.get() == {"a": "live"})
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_the_cache_drops_a_new_secret_while_the_settings_are_invalid(
+    cluster: Cluster, pool: Executor, tmp_path: Path, restarts: bool
+) -> None:
+    def parse(values: dict[str, str]) -> dict[str, str]:
+        int(values["a"])
+        return values
+
+    limits.CACHE_WRITE_INTERVAL = 600
+    invalid = entries(token="hunter2", a="invalid", b="1")
+    invalid[0].secret = True
+    events: Queue[object] = Queue()
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        pending = pool.submit(lambda: client.settings("shop/", parse=parse, on_change=events.put, on_error=events.put))
+        call = cluster.take("Watch")
+        batch(call, "SNAPSHOT", 5, token="hunter2", a="1")
+        pending.result()
+        until(lambda: any(tmp_path.glob("*.bin")))
+        batch(call, "DELTA", 6, a="2")  # Waits for the next write.
+        events.get(timeout=TIMEOUT)
+        if not restarts:
+            call.send(kind=wire.CONFIG_BATCH_KIND_DELTA, entries=invalid)
+            assert isinstance(events.get(timeout=TIMEOUT), ValueError)
+    if restarts:
+        with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+            pending = pool.submit(lambda: client.settings("shop/", parse=parse))
+            cluster.take("Watch").send(kind=wire.CONFIG_BATCH_KIND_SNAPSHOT, entries=invalid)
+            assert isinstance(pending.exception(), ValueError)
+    limits.STALE_AFTER = limits.CACHE_AFTER = 0
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        assert client.settings("shop/").get() == {"a": "2"}
+
+
 def test_consul_locks_are_omitted(client: Client, cluster: Cluster) -> None:
     lock = wire.ConfigEntry(key="shop/leader", lock=True)
     cluster.automatic["Watch"] = lambda call: call.send(kind=wire.CONFIG_BATCH_KIND_SNAPSHOT, entries=[lock])

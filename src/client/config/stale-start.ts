@@ -42,6 +42,7 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
       if (options.wasAccepted === undefined) options.cache?.write(toCached(next.value));
       yield following(before, next.value);
       if (options.wasAccepted?.()) options.cache?.write(toCached(next.value));
+      else if (options.wasAccepted !== undefined) removeSecrets(options.cache, next.value);
       before = undefined;
     }
   } finally {
@@ -108,6 +109,16 @@ function toCached({ entries, header }: ConfigChange): CachedSettings {
     })),
     secrets: all.filter(({ secret }) => secret).map(({ key }) => key),
   };
+}
+
+/** The cache keeps the last accepted settings, but some of their keys may have become secret since. */
+function removeSecrets(cache: StaleStartOptions['cache'], { entries: latest }: ConfigChange): void {
+  const isSecret = ({ key }: { readonly key: string }): boolean => latest.get(key)?.secret === true;
+  cache?.update(({ entries, header, secrets }) => {
+    const removed = entries.filter(isSecret).map(({ key }) => key);
+    if (removed.length === 0) return undefined;
+    return { header, entries: entries.filter((entry) => !isSecret(entry)), secrets: [...secrets, ...removed] };
+  });
 }
 
 function fromCache({ cache, warn }: StaleStartOptions): ConfigChange | undefined {

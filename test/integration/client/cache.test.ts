@@ -125,6 +125,65 @@ it('keeps the last settings that the parser accepted', async () => {
   expect((await settled(open().config.view({ prefix: 'web/', parse }))).get()).toBe(2);
 });
 
+const shop = {
+  prefix: 'shop/',
+  parse: (values: Readonly<Record<string, string>>) => ({ ...values, count: parseCount(values) }),
+};
+const isTokenSaved = (): boolean =>
+  files().some((path) => path.endsWith('.json') && readFileSync(path, 'utf8').includes(btoa('hunter2')));
+
+/** The client's clock stands still, so it saves the plain token, and writes again only when it closes. */
+async function cachePlainToken() {
+  const { config: admin } = open({ clock: undefined });
+  await admin.put('shop/count', '1');
+  await admin.put('shop/token', 'hunter2');
+  const client = open();
+  const view = await client.config.view(shop);
+  await until(isTokenSaved, 'the cache file');
+  return { admin, client, view };
+}
+
+async function expectCacheWithoutToken(count: number): Promise<void> {
+  await until(() => !isTokenSaved(), 'the removal');
+  registry.disconnect();
+  expect((await settled(open().config.view(shop))).get()).toEqual({ count });
+  expect(warnings).toContainEqual(expect.stringContaining('without the secrets shop/token'));
+}
+
+it.each([1, 2])('removes a key that becomes secret while the parser rejects the settings (%i)', async (count) => {
+  const { admin, client, view } = await cachePlainToken();
+  // A second valid change is still unwritten at the removal.
+  if (count === 2) await admin.put('shop/count', '2');
+  await until(() => view.get().count === count, 'the valid change');
+  await admin.put('shop/count', '{');
+  await until(() => warnings.length === 1, 'the first rejection');
+  await admin.put('shop/token', 'hunter2', { secret: true });
+  await until(() => warnings.length === 2, 'the second rejection');
+  client.close();
+  await expectCacheWithoutToken(count);
+});
+
+it('removes a new secret from the file of an earlier run, if the start fails', async () => {
+  const { admin, client } = await cachePlainToken();
+  client.close();
+  await admin.put('shop/count', '{');
+  await admin.put('shop/token', 'hunter2', { secret: true });
+  await expect(open().config.view(shop)).rejects.toThrow(SyntaxError);
+  await expectCacheWithoutToken(1);
+});
+
+it('keeps the age of a value that is updated', async () => {
+  const cache = new CacheFiles({ directory, servers: [], clock, random: new SeededRandom(1), warn: expect.fail });
+  const file = cache.file<number>('settings', {});
+  file.update(() => expect.fail('nothing is saved'));
+  file.write(1);
+  clock.advance(60_000);
+  file.update((saved) => saved + 1);
+  cache.close();
+  await until(() => file.read()?.value === 2, 'the update');
+  expect(file.read()?.ageMs).toBe(60_000);
+});
+
 it('ignores an invalid release that another instance has saved', async () => {
   const view = { prefix: 'shop/', parse: parseCount };
   const client = open({ clock: undefined });

@@ -23,7 +23,9 @@ type Directory struct {
 	wake    chan struct{}
 	stop    func()
 	writer  sync.WaitGroup
-	failing bool // Owned by the writer.
+
+	flushing sync.Mutex // Keeps the writes of one file in order.
+	failing  bool
 
 	mu      sync.Mutex
 	pending map[string]proto.Message
@@ -90,6 +92,19 @@ func (d *Directory) Store(key string, message proto.Message) {
 	}
 }
 
+// Update reads the last stored message of key into message, and writes it back if change reports a change. It waits
+// for the disk.
+func (d *Directory) Update(key string, message proto.Message, change func() bool) {
+	if d == nil {
+		return
+	}
+	d.flush()
+	if d.Load(key, message) && change() {
+		d.Store(key, message)
+		d.flush()
+	}
+}
+
 func (d *Directory) run(stopped <-chan struct{}) {
 	defer d.flush()
 	for {
@@ -107,6 +122,8 @@ func (d *Directory) run(stopped <-chan struct{}) {
 }
 
 func (d *Directory) flush() {
+	d.flushing.Lock()
+	defer d.flushing.Unlock()
 	d.mu.Lock()
 	pending := d.pending
 	d.pending = map[string]proto.Message{}

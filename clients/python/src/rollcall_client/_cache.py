@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import os
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 from google.protobuf.message import DecodeError, Message
@@ -25,7 +26,7 @@ class Cache:
         self._directory = Path(config.cache).absolute() if config.cache else None
         self._scope = sorted(map(str, config.servers))
         self._written: set[Path] = set()
-        self._pending: dict[Path, bytes] = {}
+        self._pending: dict[Path, bytes] = {}  # A content stays here until its write has ended.
         self._writer: asyncio.Task[None] | None = None
         self._closing = asyncio.Event()
         self._failing = False
@@ -56,6 +57,13 @@ class Cache:
         if self._writer is None or self._writer.done():
             self._writer = self._runtime.spawn(self._write_pending())
 
+    async def update(self, path: Path | None, kind: type[Response], change: Callable[[Response], bool]) -> None:
+        """Passes the last saved response to `change`, and saves it again if that reports a change."""
+        content = self._pending.get(path) if path else None
+        saved = await self.read(path, kind) if content is None else kind.FromString(content)
+        if saved is not None and change(saved):
+            self.write(path, saved)
+
     async def flush(self) -> None:
         self._closing.set()
         if self._writer:
@@ -63,8 +71,7 @@ class Cache:
 
     async def _write_pending(self) -> None:
         while self._pending:
-            files, self._pending = self._pending, {}
-            for path, content in files.items():
+            for path, content in list(self._pending.items()):
                 try:
                     await asyncio.to_thread(_replace, path, content)
                     self._failing = False
@@ -72,6 +79,8 @@ class Cache:
                     if not self._failing:
                         log.warning("cannot write the cache: %s; check ROLLCALL_CACHE", error)
                     self._failing = True
+                if self._pending[path] is content:
+                    del self._pending[path]
             await wait(self._closing, limits.CACHE_WRITE_INTERVAL)
 
 

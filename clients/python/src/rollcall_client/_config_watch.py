@@ -129,3 +129,17 @@ class ConfigWatch:
         return wire.ListConfigResponse(
             header=header, entries=[each for each in self._entries.values() if not each.secret]
         )
+
+    async def remove_cached_secrets(self) -> None:
+        """Drops the keys that have become secret since the parser last accepted the settings."""
+        secrets = {key for key, entry in self._entries.items() if entry.secret}
+
+        def remove(cached: wire.ListConfigResponse) -> bool:
+            plain = [each for each in cached.entries if each.key not in secrets]
+            if len(plain) == len(cached.entries):
+                return False
+            cached.CopyFrom(wire.ListConfigResponse(header=cached.header, entries=plain))
+            return True
+
+        if secrets:
+            await self._engine.cache.update(self.path, wire.ListConfigResponse, remove)

@@ -109,6 +109,7 @@ class Settings(Generic[T]):
             self._failure = error
             # Provisional values may lack a secret or a new key.
             if live:
+                await watch.remove_cached_secrets()
                 await self._failed(error)
             return
         self._raw = raw

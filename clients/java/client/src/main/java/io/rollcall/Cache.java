@@ -18,6 +18,7 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import java.util.zip.CRC32;
 
 /** Files with the last responses, for a start without any member. Each begins with a checksum. */
@@ -93,6 +94,21 @@ final class Cache {
     unwritten.put(fileOf(request), Optional.ofNullable(response));
     if (!scheduled.getAndSet(true)) {
       loop.after(Math.max(0, nextWriteAt - loop.now()), () -> loop.offload(this::flush));
+    }
+  }
+
+  /** Changes the last written response, if there is one. Blocks. */
+  synchronized <T extends Message> void update(
+      Message request, Parser<T> parser, UnaryOperator<T> change) {
+    if (directory == null) {
+      return;
+    }
+    flush();
+    Optional<T> saved = readNow(request, parser);
+    Optional<T> changed = saved.map(change);
+    if (!changed.equals(saved)) {
+      write(request, changed.orElseThrow());
+      flush();
     }
   }
 

@@ -86,8 +86,8 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     }
   }
 
-  /** Saves only valid values, since the program could not start from others. */
-  void received(Map<String, String> values, boolean provisional, Runnable save) {
+  /** Before any listener runs, {@code save} gets whether the parser accepts the values. */
+  void received(Map<String, String> values, boolean provisional, Consumer<Boolean> save) {
     callbacks.execute(
         () -> {
           if (closed.isDone()) {
@@ -96,9 +96,9 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
           if (!values.equals(lastInput)) {
             lastInput = provisional ? null : values;
             parse(values, provisional, save);
-          } else if (lastInputValid) {
+          } else {
             // An unchanged value may have become a secret.
-            save.run();
+            save.accept(lastInputValid);
           }
         });
   }
@@ -107,12 +107,13 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     callbacks.execute(() -> report(error));
   }
 
-  private void parse(Map<String, String> values, boolean provisional, Runnable save) {
+  private void parse(Map<String, String> values, boolean provisional, Consumer<Boolean> save) {
     T former = value;
     lastInputValid = false;
     try {
       value = parser.apply(values);
     } catch (Throwable e) {
+      save.accept(false);
       // Provisional values may lack a secret or a new key, so wait for the real ones.
       if (!provisional) {
         report(
@@ -126,7 +127,7 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
       return;
     }
     lastInputValid = true;
-    save.run();
+    save.accept(true);
     if (!ready.complete(null) && !Objects.equals(former, value)) {
       changeListeners.forEach(listener -> Loop.logging(() -> listener.accept(value)).run());
     }

@@ -32,6 +32,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
 
   private final WatchConfigRequest request;
   private final Settings<?> settings;
+  private final SettingsCache cache;
   private final Runnable reconnect = this::connect;
   private final Map<String, ConfigEntry> entries = new HashMap<>();
   private final List<ConfigEntry> batch = new ArrayList<>();
@@ -52,6 +53,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
             .setPrefix(prefix)
             .setInstance(context.id())
             .build();
+    cache = new SettingsCache(context.cache(), request);
   }
 
   void start() {
@@ -62,7 +64,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     loop.unlessDone(
         started,
         Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2),
-        () -> context.cache().read(request, ListConfigResponse.parser(), this::cached));
+        () -> cache.read(this::cached));
   }
 
   void stop() {
@@ -131,10 +133,9 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     batch.clear();
     position = reached;
     started.complete(null);
-    var cached = ListConfigResponse.newBuilder().setHeader(reached);
-    entries.values().stream().filter(entry -> !entry.getSecret()).forEach(cached::addEntries);
-    settings.received(
-        valuesOf(entries.values()), false, () -> context.cache().write(request, cached.build()));
+    var latest =
+        ListConfigResponse.newBuilder().setHeader(reached).addAllEntries(entries.values()).build();
+    settings.received(valuesOf(entries.values()), false, valid -> cache.save(latest, valid));
   }
 
   private void listStale(ListConfigResponse.Builder listed, String afterKey) {
@@ -174,7 +175,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
 
   private void offer(ListConfigResponse listed) {
     provisional = listed.getHeader();
-    settings.received(valuesOf(listed.getEntriesList()), true, () -> {});
+    settings.received(valuesOf(listed.getEntriesList()), true, valid -> {});
   }
 
   /** Members apply releases and hide special keys only in a watch with an id. */

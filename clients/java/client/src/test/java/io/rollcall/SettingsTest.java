@@ -21,6 +21,7 @@ import io.rollcall.v1.WatchConfigResponse;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
@@ -140,22 +141,58 @@ class SettingsTest extends ClientFixture {
     stream.send(snapshot(6, entry("a", "1"), entry("b", "2").setSecret(true)).build());
     stream.send(snapshot(7, entry("a", "x")).build());
     result(failed);
+    assertEquals(Map.of("a", "1"), restartFromCache("me"));
+  }
+
+  @Test
+  void dropsANewSecretFromTheCacheWhileTheValuesStayInvalid() {
+    restart(builder.cacheDirectory(directory));
+    var failures = new AtomicInteger();
+    open(values -> Integer.parseInt(values.get("a")), entry("a", "1"), entry("token", "t"))
+        .onError(error -> failures.incrementAndGet());
+    stream.send(snapshot(6, entry("a", "x"), entry("token", "t")).build());
+    stream.send(snapshot(7, entry("a", "x"), entry("token", "t").setSecret(true)).build());
+    // Nothing reports a repeated rejection, so a last change shows that it has been handled.
+    stream.send(snapshot(8, entry("a", "y")).build());
+    eventually(() -> failures.get() == 2);
+    assertEquals(Map.of("a", "1"), restartFromCache("me"));
+    assertEquals(Map.of("a", "1"), restartFromCache("other"));
+  }
+
+  @Test
+  void dropsANewSecretFromTheCacheOfAnEarlierRun() {
+    restart(builder.cacheDirectory(directory));
+    open(Function.identity(), entry("a", "1"), entry("token", "t"));
     restart(builder);
-    var settings = background(() -> client.settings("shop/"));
-    accept();
-    clock.advance(3_000);
-    assertEquals(Map.of("a", "1"), result(settings).get());
+    assertReason(
+        "INVALID_FIELD",
+        () -> open(values -> Integer.parseInt("x"), entry("token", "t").setSecret(true)));
+    assertEquals(Map.of("a", "1"), restartFromCache("me"));
+  }
+
+  @Test
+  void prefersTheCacheOfItsIdAndElseTakesTheLatest() {
+    restart(builder.cacheDirectory(directory));
+    open(Function.identity(), entry("a", "released"));
+    restart(builder.id("other"));
+    open(Function.identity(), entry("a", "1"));
+    assertEquals(Map.of("a", "released"), restartFromCache("me"));
+    assertEquals(Map.of("a", "1"), restartFromCache("new"));
   }
 
   @Test
   void startsFromTheCacheWithoutSecrets() {
     restart(builder.cacheDirectory(directory));
     open(Function.identity(), entry("a", "1"), entry("password", "x").setSecret(true));
-    restart(builder);
+    assertEquals(Map.of("a", "1"), restartFromCache("me"));
+  }
+
+  private Map<String, String> restartFromCache(String id) {
+    restart(builder.id(id));
     var settings = background(() -> client.settings("shop/"));
     accept();
     clock.advance(3_000);
-    assertEquals(Map.of("a", "1"), result(settings).get());
+    return result(settings).get();
   }
 
   private <T> Settings<T> open(
