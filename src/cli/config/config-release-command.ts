@@ -134,12 +134,17 @@ async function start(
   const grown = value === undefined ? next : undefined;
   return putPreserving(client, namespace, nextKeyOf(key), after, {
     flags: share,
-    secret: secret ?? next?.secret ?? present?.secret ?? false,
+    secret: secret ?? isSecretRelease(present, next),
     schema: schema && grown === undefined,
     // When only the share changes, the value must be unchanged since the read, and keeps its reason.
     ifVersion: grown?.version,
     reason: reason ?? grown?.reason,
   });
+}
+
+/** A release that is newer than its key decides, since it may have had `--no-secret`. */
+function isSecretRelease(present: ConfigEntry | undefined, next: ConfigEntry | undefined): boolean {
+  return next?.secret === true || (present?.secret === true && present.modifyRevision >= (next?.modifyRevision ?? 0));
 }
 
 async function promoted(
@@ -151,7 +156,7 @@ async function promoted(
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
     const [present, next] = await releaseOf(client, namespace, key);
     if (next === undefined) throw noRelease(key);
-    const { secret, value } = next;
+    const [secret, value] = [isSecretRelease(present, next), next.value];
     const { header, succeeded, versions } = await client.config.txn({
       namespace,
       compare: { [key]: present?.version ?? 0, [next.key]: next.version },

@@ -159,6 +159,18 @@ describe('a release', () => {
       'hunter3',
     ]);
   });
+
+  it('keeps a key secret that became so meanwhile, unless it is given --no-secret', async () => {
+    for (const key of ['web/a', 'web/b', 'web/c']) {
+      await told('release', key, `new ${key}`, '--share', '5');
+      await told('set', key, 'old', '--secret');
+    }
+    await told('release', 'web/b', '--share', '50');
+    await told('release', 'web/c', '--share', '20', '--no-secret');
+    await told('release', 'web/c', '--share', '50');
+    for (const key of ['web/a', 'web/b', 'web/c']) await told('promote', key);
+    expect((await told('list')).match(/new web\/./g)).toEqual(['new web/c']);
+  });
 });
 
 describe('a secret', () => {
