@@ -129,7 +129,7 @@ func TestCacheHasValidSettingsWithoutSecrets(t *testing.T) {
 func TestCacheDropsANewSecretWhileSettingsAreInvalid(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		scripted(t, Config{CacheDirectory: t.TempDir()}, func(t *testing.T, n *Network, c *Client) {
-			call, _ := openView(n, c, "token=x", "a=1")
+			call, _ := openView(n, c, "token=x", "token/.next=x", "a=1")
 			call.Send(batch(delta, 6, "a=2")) // Waits for the next write.
 			invalid := batch(snapshot, 7, "token=x", "a=invalid", "b=1")
 			invalid.Entries[0].Secret = true
@@ -142,6 +142,9 @@ func TestCacheDropsANewSecretWhileSettingsAreInvalid(t *testing.T) {
 			} else {
 				call.Send(invalid)
 			}
+			cached := &pb.ListConfigResponse{}
+			c.cache.Load((&settingsWatch{client: c, prefix: "shop/"}).cacheKey(), cached)
+			Equal(t, len(cached.Entries), 1)
 			c.Close()
 			view, err := startView(connect(n, c.config))()
 			Check(t, err)

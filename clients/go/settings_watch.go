@@ -120,28 +120,31 @@ func (w *settingsWatch) apply(last *pb.WatchConfigResponse, batch []*pb.ConfigEn
 		return
 	}
 	w.endProvisional()
+	// First, since the parser may reject this change, and the program may then exit.
+	if slices.ContainsFunc(batch, (*pb.ConfigEntry).GetSecret) {
+		w.removeCachedSecrets()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	entries := slices.Collect(maps.Values(w.entries))
 	if err := w.publish(entries); err != nil {
-		if slices.ContainsFunc(entries, (*pb.ConfigEntry).GetSecret) {
-			w.removeCachedSecrets()
-		}
 		w.reject(err)
 		return
 	}
-	entries = slices.DeleteFunc(entries, (*pb.ConfigEntry).GetSecret)
+	entries = slices.DeleteFunc(entries, w.isSecret)
 	w.client.cache.Store(w.cacheKey(), &pb.ListConfigResponse{Header: w.position, Entries: entries})
 }
 
-// removeCachedSecrets drops the keys that have become secret since the parser last accepted the settings.
+// isSecret judges a current or a cached entry by its key. A gradual release counts as secret while its key is.
+func (w *settingsWatch) isSecret(entry *pb.ConfigEntry) bool {
+	return w.entries[entry.Key].GetSecret() || w.entries[strings.TrimSuffix(entry.Key, "/.next")].GetSecret()
+}
+
 func (w *settingsWatch) removeCachedSecrets() {
 	cached := &pb.ListConfigResponse{}
-	w.client.cache.Update(w.cacheKey(), cached, func() bool {
+	w.client.cache.Redact(w.cacheKey(), cached, func() bool {
 		count := len(cached.Entries)
-		cached.Entries = slices.DeleteFunc(cached.Entries, func(entry *pb.ConfigEntry) bool {
-			return w.entries[entry.Key].GetSecret()
-		})
+		cached.Entries = slices.DeleteFunc(cached.Entries, w.isSecret)
 		return len(cached.Entries) < count
 	})
 }

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { NewFile } from '../base/new-file.ts';
@@ -26,8 +26,11 @@ export interface CacheFile<Value> {
   read(options?: { readonly isQuiet: boolean }): { readonly value: Value; readonly ageMs: number } | undefined;
   /** Saves in the background. A failure is only a warning. */
   write(value: Value): void;
-  /** Like `write`, for a change of the last saved value, which keeps its age. `change` returns undefined for none. */
-  update(change: (saved: Value) => Value | undefined): void;
+  /**
+   * Removes a part of the saved value now, or the whole file if that cannot be written. The value keeps its age.
+   * `remove` returns undefined if there is nothing to remove.
+   */
+  redact(remove: (saved: Value) => Value | undefined): Promise<void>;
 }
 
 interface Content<Value> {
@@ -43,10 +46,10 @@ export class CacheFiles {
   readonly #options: CacheOptions;
   readonly #directory: string;
   readonly #paths = new Set<string>();
-  /** A content stays here until its write has ended. */
   readonly #pending = new Map<string, Content<unknown>>();
   readonly #closed = new AbortController();
   #isWriting = false;
+  #lastTask: Promise<void> = Promise.resolve();
   #lastProblem = '';
 
   constructor(options: CacheOptions) {
@@ -58,19 +61,13 @@ export class CacheFiles {
   file<Value>(kind: 'instances' | 'settings', query: object): CacheFile<Value> {
     const name = digest([format, this.#options.servers.toSorted(), query]).slice(0, 32);
     const path = join(this.#directory, `${kind}-${name}.json`);
-    const { clock } = this.#options;
     return {
       read: (options) => {
         const saved = this.#read<Value>(path, options?.isQuiet);
-        return saved && { value: saved.value, ageMs: Math.max(0, clock.wallMs() - saved.savedMs) };
+        return saved && { value: saved.value, ageMs: Math.max(0, this.#options.clock.wallMs() - saved.savedMs) };
       },
-      write: (value) => this.#queue(path, { savedMs: clock.wallMs(), value }),
-      update: (change) => {
-        const saved = (this.#pending.get(path) as Content<Value> | undefined) ?? this.#read<Value>(path, true);
-        if (saved === undefined) return;
-        const value = change(saved.value);
-        if (value !== undefined) this.#queue(path, { savedMs: saved.savedMs, value });
-      },
+      write: (value) => this.#queue(path, value),
+      redact: (remove) => this.#inOrder(() => this.#redact(path, remove)),
     };
   }
 
@@ -92,28 +89,47 @@ export class CacheFiles {
     }
   }
 
-  #queue(path: string, content: Content<unknown>): void {
+  #queue(path: string, value: unknown): void {
     const max = clientLimits.cacheFilesMax;
     if (this.#paths.size >= max && !this.#paths.has(path)) {
       return this.#warnOnce(`this client has written ${max} files, the maximum; further queries are not cached`);
     }
     this.#paths.add(path);
-    this.#pending.set(path, content);
+    this.#pending.set(path, { savedMs: this.#options.clock.wallMs(), value });
     if (!this.#isWriting) void this.#writePending();
   }
 
   async #writePending(): Promise<void> {
     this.#isWriting = true;
     while (this.#pending.size > 0) {
-      for (const [path, content] of Array.from(this.#pending)) {
-        await this.#write(path, content).catch(({ code }: NodeJS.ErrnoException) =>
-          this.#warnOnce(`${code}; check its permissions and free space`),
-        );
-        if (this.#pending.get(path) === content) this.#pending.delete(path);
-      }
+      for (const path of Array.from(this.#pending.keys())) await this.#inOrder(() => this.#flush(path));
       await pause(this.#options.clock, clientLimits.cacheWriteIntervalMs, this.#closed.signal);
     }
     this.#isWriting = false;
+  }
+
+  #inOrder(task: () => Promise<void>): Promise<void> {
+    this.#lastTask = this.#lastTask.then(task, task);
+    return this.#lastTask;
+  }
+
+  async #flush(path: string): Promise<void> {
+    const content = this.#pending.get(path);
+    this.#pending.delete(path);
+    if (content !== undefined) await this.#write(path, content).catch((error: unknown) => this.#warnOfWrite(error));
+  }
+
+  async #redact<Value>(path: string, remove: (saved: Value) => Value | undefined): Promise<void> {
+    await this.#flush(path);
+    const saved = this.#read<Value>(path, true);
+    const value = saved && remove(saved.value);
+    if (saved === undefined || value === undefined) return;
+    try {
+      await this.#write(path, { savedMs: saved.savedMs, value });
+    } catch (error) {
+      await rm(path).catch(() => undefined);
+      this.#warnOfWrite(error);
+    }
   }
 
   async #write(path: string, content: Content<unknown>): Promise<void> {
@@ -125,6 +141,10 @@ export class CacheFiles {
     } finally {
       await file.discard();
     }
+  }
+
+  #warnOfWrite(error: unknown): void {
+    this.#warnOnce(`${(error as NodeJS.ErrnoException).code}; check its permissions and free space`);
   }
 
   #warnOnce(problem: string): void {

@@ -3,6 +3,7 @@ from concurrent.futures import Executor
 from contextlib import nullcontext
 from pathlib import Path
 from queue import Queue
+from unittest.mock import Mock
 
 import pytest
 from scripted import TIMEOUT, Cluster, batch, entries, header, target, until
@@ -113,7 +114,7 @@ def test_the_cache_drops_a_new_secret_while_the_settings_are_invalid(
     with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
         pending = pool.submit(lambda: client.settings("shop/", parse=parse, on_change=events.put, on_error=events.put))
         call = cluster.take("Watch")
-        batch(call, "SNAPSHOT", 5, token="hunter2", a="1")
+        batch(call, "SNAPSHOT", 5, False, **{"token": "hunter2", "token/.next": "hunter2", "a": "1"})
         pending.result()
         until(lambda: any(tmp_path.glob("*.bin")))
         batch(call, "DELTA", 6, a="2")  # Waits for the next write.
@@ -126,9 +127,24 @@ def test_the_cache_drops_a_new_secret_while_the_settings_are_invalid(
             pending = pool.submit(lambda: client.settings("shop/", parse=parse))
             cluster.take("Watch").send(kind=wire.CONFIG_BATCH_KIND_SNAPSHOT, entries=invalid)
             assert isinstance(pending.exception(), ValueError)
+    assert b"hunter2" not in next(tmp_path.iterdir()).read_bytes()
     limits.STALE_AFTER = limits.CACHE_AFTER = 0
     with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
         assert client.settings("shop/").get() == {"a": "2"}
+
+
+def test_a_file_with_a_new_secret_is_deleted_if_it_cannot_be_written(
+    cluster: Cluster, pool: Executor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        pending = pool.submit(lambda: client.settings("shop/"))
+        call = cluster.take("Watch")
+        batch(call, "SNAPSHOT", 5, token="hunter2")
+        pending.result()
+        until(lambda: any(tmp_path.glob("*.bin")))
+        monkeypatch.setattr("rollcall_client._cache._replace", Mock(side_effect=OSError("the disk is full")))
+        call.send(kind=wire.CONFIG_BATCH_KIND_DELTA, entries=[wire.ConfigEntry(key="shop/token", secret=True)])
+        until(lambda: not any(tmp_path.iterdir()))
 
 
 def test_consul_locks_are_omitted(client: Client, cluster: Cluster) -> None:

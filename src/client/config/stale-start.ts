@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import type { CacheFile } from '../cache-files.ts';
 import { pause } from '../connection/backoff.ts';
 import { clientLimits } from '../limits.ts';
@@ -38,11 +39,12 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
     let before: ConfigChange | undefined;
     for await (const step of provisionalSteps(options, started.signal)) yield (before = following(before, step));
     for (let next = await first; next.done !== true; next = await watch.next()) {
+      // First, since the consumer may reject this step, or end the process.
+      if (next.value.changed.some(({ secret }) => secret)) await removeSecrets(options.cache, next.value);
       // A consumer that does not validate may never ask for another step.
       if (options.wasAccepted === undefined) options.cache?.write(toCached(next.value));
       yield following(before, next.value);
       if (options.wasAccepted?.()) options.cache?.write(toCached(next.value));
-      else if (options.wasAccepted !== undefined) removeSecrets(options.cache, next.value);
       before = undefined;
     }
   } finally {
@@ -98,26 +100,29 @@ function following(before: ConfigChange | undefined, snapshot: ConfigChange): Co
   return { ...snapshot, isReset: true, changed: [...deleted, ...written] };
 }
 
-function toCached({ entries, header }: ConfigChange): CachedSettings {
-  const all = [...entries.values()];
-  const plain = all.filter(({ secret }) => !secret);
+/** A gradual release counts as secret while its key is. */
+function isSecret(key: string, { entries }: ConfigChange): boolean {
+  return [key, releasedKeyOf(key) ?? key].some((name) => entries.get(name)?.secret);
+}
+
+function toCached(step: ConfigChange): CachedSettings {
+  const plain = [...step.entries.values()].filter(({ key }) => !isSecret(key, step));
   return {
-    header,
+    header: step.header,
     entries: plain.map(({ text: _text, value, ...rest }) => ({
       value: Buffer.from(value).toString('base64'),
       ...rest,
     })),
-    secrets: all.filter(({ secret }) => secret).map(({ key }) => key),
+    secrets: [...step.entries.keys()].filter((key) => isSecret(key, step)),
   };
 }
 
-/** The cache keeps the last accepted settings, but some of their keys may have become secret since. */
-function removeSecrets(cache: StaleStartOptions['cache'], { entries: latest }: ConfigChange): void {
-  const isSecret = ({ key }: { readonly key: string }): boolean => latest.get(key)?.secret === true;
-  cache?.update(({ entries, header, secrets }) => {
-    const removed = entries.filter(isSecret).map(({ key }) => key);
+/** Removes the keys that have become secret since they were saved. */
+async function removeSecrets(cache: StaleStartOptions['cache'], step: ConfigChange): Promise<void> {
+  await cache?.redact(({ entries, header, secrets }) => {
+    const removed = entries.map(({ key }) => key).filter((key) => isSecret(key, step));
     if (removed.length === 0) return undefined;
-    return { header, entries: entries.filter((entry) => !isSecret(entry)), secrets: [...secrets, ...removed] };
+    return { header, entries: entries.filter(({ key }) => !isSecret(key, step)), secrets: [...secrets, ...removed] };
   });
 }
 

@@ -1,4 +1,13 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -143,15 +152,16 @@ async function cachePlainToken() {
   return { admin, client, view };
 }
 
+/** The removal precedes the parser, since a program may exit at its error. */
 async function expectCacheWithoutToken(count: number): Promise<void> {
-  await until(() => !isTokenSaved(), 'the removal');
+  expect(isTokenSaved()).toBe(false);
   registry.disconnect();
   expect((await settled(open().config.view(shop))).get()).toEqual({ count });
   expect(warnings).toContainEqual(expect.stringContaining('without the secrets shop/token'));
 }
 
 it.each([1, 2])('removes a key that becomes secret while the parser rejects the settings (%i)', async (count) => {
-  const { admin, client, view } = await cachePlainToken();
+  const { admin, view } = await cachePlainToken();
   // A second valid change is still unwritten at the removal.
   if (count === 2) await admin.put('shop/count', '2');
   await until(() => view.get().count === count, 'the valid change');
@@ -159,7 +169,6 @@ it.each([1, 2])('removes a key that becomes secret while the parser rejects the 
   await until(() => warnings.length === 1, 'the first rejection');
   await admin.put('shop/token', 'hunter2', { secret: true });
   await until(() => warnings.length === 2, 'the second rejection');
-  client.close();
   await expectCacheWithoutToken(count);
 });
 
@@ -172,16 +181,38 @@ it('removes a new secret from the file of an earlier run, if the start fails', a
   await expectCacheWithoutToken(1);
 });
 
-it('keeps the age of a value that is updated', async () => {
-  const cache = new CacheFiles({ directory, servers: [], clock, random: new SeededRandom(1), warn: expect.fail });
-  const file = cache.file<number>('settings', {});
-  file.update(() => expect.fail('nothing is saved'));
-  file.write(1);
+it.each(['running', 'promoted'])('removes a %s release of a key that becomes secret', async (release) => {
+  const client = open({ clock: undefined });
+  await client.config.put('shop/count', '1');
+  await client.config.put('shop/token/.next', 'hunter2', { flags: 100 });
+  const view = await client.config.view(shop);
+  await until(isTokenSaved, 'the cache file');
+  const change =
+    release === 'running'
+      ? [{ put: 'shop/count', value: '2' }]
+      : [{ put: 'shop/count', value: '{' }, { delete: 'shop/token/.next' }];
+  await client.config.txn({ then: [...change, { put: 'shop/token', value: 'hunter2', secret: true }] });
+  await until(() => view.get().count === 2 || warnings.length > 0, 'the change');
+  // Files are written in order, so this one is the last.
+  await client.config.watch({ prefix: 'other/', allowStale: true }).next();
+  await until(() => files().filter((path) => path.endsWith('.json')).length === 4, 'the cache files');
+  expect(isTokenSaved()).toBe(false);
+});
+
+it('keeps the age of a redacted value, and deletes a file that it cannot redact', async () => {
+  const warn = (message: string): void => void warnings.push(message);
+  const random = Object.assign(new SeededRandom(1), { below: () => 7 });
+  const others = files();
+  const file = new CacheFiles({ directory, servers: [], clock, random, warn }).file<number>('settings', {});
+  await file.redact(() => expect.fail('nothing is saved'));
+  file.write(2);
   clock.advance(60_000);
-  file.update((saved) => saved + 1);
-  cache.close();
-  await until(() => file.read()?.value === 2, 'the update');
-  expect(file.read()?.ageMs).toBe(60_000);
+  await file.redact((saved) => saved - 1);
+  expect(file.read()).toEqual({ value: 1, ageMs: 60_000 });
+  const path = files().find((each) => !others.includes(each)) ?? expect.fail('no file');
+  mkdirSync(`${path}.7.tmp`);
+  await file.redact((saved) => saved - 1);
+  expect([existsSync(path), warnings]).toEqual([false, [expect.stringContaining('cannot write to the cache')]]);
 });
 
 it('ignores an invalid release that another instance has saved', async () => {

@@ -38,6 +38,19 @@ it('applies a release only to included instances, and hides special keys', async
   expect(() => config.watch({ instance: 'a/b' })).toThrow('instance');
 });
 
+it('sends a plain release as secret while its key is', async () => {
+  const config = new ConfigDouble();
+  await config.put('web/a/.next', 'new', { flags: 100 });
+  for (const secret of [true, false]) {
+    const revision = config.replica.state.position.revision;
+    await config.put('web/a', 'old', { secret, keepSecret: false });
+    for (const parts of [await firstBatch(config), await firstBatch(config, revision)]) {
+      expect(parts).toMatchObject([{ entries: [{ key: 'web/a', isSecret: secret }] }]);
+      expect(applied(parts).get('web/a')).toBe('new');
+    }
+  }
+});
+
 it('agrees with the library after random changes and resumes', async () => {
   const config = new ConfigDouble();
   const random = new SeededRandom(1);

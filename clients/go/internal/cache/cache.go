@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,8 +25,8 @@ type Directory struct {
 	stop    func()
 	writer  sync.WaitGroup
 
-	flushing sync.Mutex // Keeps the writes of one file in order.
-	failing  bool
+	disk    sync.Mutex // Keeps the writes in order.
+	failing bool
 
 	mu      sync.Mutex
 	pending map[string]proto.Message
@@ -92,16 +93,17 @@ func (d *Directory) Store(key string, message proto.Message) {
 	}
 }
 
-// Update reads the last stored message of key into message, and writes it back if change reports a change. It waits
-// for the disk.
-func (d *Directory) Update(key string, message proto.Message, change func() bool) {
+// Redact reads the last stored message of key into message. If remove reports a change, Redact writes it now, or
+// deletes the file if that fails.
+func (d *Directory) Redact(key string, message proto.Message, remove func() bool) {
 	if d == nil {
 		return
 	}
-	d.flush()
-	if d.Load(key, message) && change() {
-		d.Store(key, message)
-		d.flush()
+	d.disk.Lock()
+	defer d.disk.Unlock()
+	d.flushKey(key)
+	if d.Load(key, message) && remove() && !d.save(key, message) {
+		_ = os.Remove(d.file(key)) // save has warned.
 	}
 }
 
@@ -122,19 +124,33 @@ func (d *Directory) run(stopped <-chan struct{}) {
 }
 
 func (d *Directory) flush() {
-	d.flushing.Lock()
-	defer d.flushing.Unlock()
 	d.mu.Lock()
-	pending := d.pending
-	d.pending = map[string]proto.Message{}
+	keys := slices.Collect(maps.Keys(d.pending))
 	d.mu.Unlock()
-	for key, message := range pending {
-		err := d.write(key, message)
-		if err != nil && !d.failing {
-			d.log.Warn("cannot write the cache; set ROLLCALL_CACHE to a writable directory", "error", err)
-		}
-		d.failing = err != nil
+	for _, key := range keys {
+		d.disk.Lock()
+		d.flushKey(key)
+		d.disk.Unlock()
 	}
+}
+
+func (d *Directory) flushKey(key string) {
+	d.mu.Lock()
+	message, isPending := d.pending[key]
+	delete(d.pending, key)
+	d.mu.Unlock()
+	if isPending {
+		d.save(key, message)
+	}
+}
+
+func (d *Directory) save(key string, message proto.Message) bool {
+	err := d.write(key, message)
+	if err != nil && !d.failing {
+		d.log.Warn("cannot write the cache; set ROLLCALL_CACHE to a writable directory", "error", err)
+	}
+	d.failing = err != nil
+	return err == nil
 }
 
 func (d *Directory) write(key string, message proto.Message) error {

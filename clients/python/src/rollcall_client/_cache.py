@@ -5,6 +5,7 @@ import hashlib
 import os
 import tempfile
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from google.protobuf.message import DecodeError, Message
@@ -26,8 +27,9 @@ class Cache:
         self._directory = Path(config.cache).absolute() if config.cache else None
         self._scope = sorted(map(str, config.servers))
         self._written: set[Path] = set()
-        self._pending: dict[Path, bytes] = {}  # A content stays here until its write has ended.
+        self._pending: dict[Path, bytes] = {}
         self._writer: asyncio.Task[None] | None = None
+        self._disk = asyncio.Lock()  # Keeps the writes in order.
         self._closing = asyncio.Event()
         self._failing = False
 
@@ -57,12 +59,16 @@ class Cache:
         if self._writer is None or self._writer.done():
             self._writer = self._runtime.spawn(self._write_pending())
 
-    async def update(self, path: Path | None, kind: type[Response], change: Callable[[Response], bool]) -> None:
-        """Passes the last saved response to `change`, and saves it again if that reports a change."""
-        content = self._pending.get(path) if path else None
-        saved = await self.read(path, kind) if content is None else kind.FromString(content)
-        if saved is not None and change(saved):
-            self.write(path, saved)
+    async def redact(self, path: Path | None, kind: type[Response], remove: Callable[[Response], bool]) -> None:
+        """If `remove` changes the last saved response, writes it now, or deletes the file if that fails."""
+        if path is None:
+            return
+        async with self._disk:
+            await self._flush_file(path)
+            saved = await self.read(path, kind)
+            if saved is not None and remove(saved) and not await self._save(path, saved.SerializeToString()):
+                with suppress(OSError):
+                    await asyncio.to_thread(path.unlink)
 
     async def flush(self) -> None:
         self._closing.set()
@@ -71,17 +77,24 @@ class Cache:
 
     async def _write_pending(self) -> None:
         while self._pending:
-            for path, content in list(self._pending.items()):
-                try:
-                    await asyncio.to_thread(_replace, path, content)
-                    self._failing = False
-                except OSError as error:
-                    if not self._failing:
-                        log.warning("cannot write the cache: %s; check ROLLCALL_CACHE", error)
-                    self._failing = True
-                if self._pending[path] is content:
-                    del self._pending[path]
+            for path in list(self._pending):
+                async with self._disk:
+                    await self._flush_file(path)
             await wait(self._closing, limits.CACHE_WRITE_INTERVAL)
+
+    async def _flush_file(self, path: Path) -> None:
+        if path in self._pending:
+            await self._save(path, self._pending.pop(path))
+
+    async def _save(self, path: Path, content: bytes) -> bool:
+        try:
+            await asyncio.to_thread(_replace, path, content)
+            self._failing = False
+        except OSError as error:
+            if not self._failing:
+                log.warning("cannot write the cache: %s; check ROLLCALL_CACHE", error)
+            self._failing = True
+        return not self._failing
 
 
 def _replace(path: Path, content: bytes) -> None:

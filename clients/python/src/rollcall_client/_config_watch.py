@@ -1,6 +1,7 @@
 """The keys under one prefix: from a watch, or at the start from a stale list or the cache."""
 
 import asyncio
+from collections.abc import Iterable
 
 from . import _limits as limits
 from . import _wire as wire
@@ -30,6 +31,7 @@ class ConfigWatch:
         )
         self.path = engine.cache.path("settings", engine.config.namespace, prefix)
         self._entries: dict[str, wire.ConfigEntry] = {}
+        self._has_new_secrets = False
 
     def values(self) -> dict[str, str]:
         return {
@@ -120,26 +122,30 @@ class ConfigWatch:
                 self._entries.pop(entry.key, None)
             else:
                 self._entries[entry.key] = entry
+        self._has_new_secrets |= any(entry.secret for entry in batch)
         if replaces or batch:
             self.changed.set()
 
     def snapshot(self) -> wire.ListConfigResponse:
         """The content for the cache file."""
         header = wire.ResponseHeader(revision=self._request.resume_revision, cluster_id=self._request.cluster_id)
-        return wire.ListConfigResponse(
-            header=header, entries=[each for each in self._entries.values() if not each.secret]
-        )
+        return wire.ListConfigResponse(header=header, entries=self._without_secrets(self._entries.values()))
 
     async def remove_cached_secrets(self) -> None:
-        """Drops the keys that have become secret since the parser last accepted the settings."""
-        secrets = {key for key, entry in self._entries.items() if entry.secret}
+        """Removes the keys that have become secret since they were saved."""
 
         def remove(cached: wire.ListConfigResponse) -> bool:
-            plain = [each for each in cached.entries if each.key not in secrets]
+            plain = self._without_secrets(cached.entries)
             if len(plain) == len(cached.entries):
                 return False
             cached.CopyFrom(wire.ListConfigResponse(header=cached.header, entries=plain))
             return True
 
-        if secrets:
-            await self._engine.cache.update(self.path, wire.ListConfigResponse, remove)
+        if self._has_new_secrets:
+            self._has_new_secrets = False
+            await self._engine.cache.redact(self.path, wire.ListConfigResponse, remove)
+
+    def _without_secrets(self, entries: Iterable[wire.ConfigEntry]) -> list[wire.ConfigEntry]:
+        """A gradual release counts as secret while its key is."""
+        secrets = {key + suffix for key, entry in self._entries.items() if entry.secret for suffix in ("", "/.next")}
+        return [each for each in entries if each.key not in secrets]

@@ -102,6 +102,8 @@ class Settings(Generic[T]):
     async def _take(self, watch: ConfigWatch) -> None:
         raw, live, snapshot = watch.values(), watch.live, watch.snapshot()
         is_change = self._raw is not None and raw != self._raw
+        # First, since the parser may reject this change, and the program may then exit.
+        await watch.remove_cached_secrets()
         try:
             if raw != self._raw:
                 self._value = await asyncio.to_thread(self._parse, dict(raw))
@@ -109,7 +111,6 @@ class Settings(Generic[T]):
             self._failure = error
             # Provisional values may lack a secret or a new key.
             if live:
-                await watch.remove_cached_secrets()
                 await self._failed(error)
             return
         self._raw = raw

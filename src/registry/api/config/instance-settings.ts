@@ -19,7 +19,11 @@ export function watchedSettings(request: WatchConfigRequest, instance: string): 
   /** The stored key that supplies the value of a setting. */
   const sourceOf = (table: TableReader, key: string): ConfigKey | undefined => {
     const candidates = [key, nextKeyOf(key)].flatMap((name) => configKeyIn(table, namespace, name) ?? []);
-    return valuesFor(candidates, instance).get(key);
+    const source = valuesFor(candidates, instance).get(key);
+    // Otherwise a release would hide from the instance that it must remove the key from its cache.
+    return source && candidates.some((each) => each.key === key && each.isSecret)
+      ? { ...source, isSecret: true }
+      : source;
   };
   const reaches = (record: Uint8Array | undefined): boolean =>
     record !== undefined && isReached(instance, Number(configVersionOf(record).flags));

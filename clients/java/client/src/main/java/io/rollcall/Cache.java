@@ -97,39 +97,48 @@ final class Cache {
     }
   }
 
-  /** Changes the last written response, if there is one. Blocks. */
-  synchronized <T extends Message> void update(
-      Message request, Parser<T> parser, UnaryOperator<T> change) {
+  /** Removes a part of the last response now, or the file if it cannot be written. Blocks. */
+  synchronized <T extends Message> void redact(
+      Message request, Parser<T> parser, UnaryOperator<T> remove) {
     if (directory == null) {
       return;
     }
-    flush();
+    Path file = fileOf(request);
+    flush(file);
     Optional<T> saved = readNow(request, parser);
-    Optional<T> changed = saved.map(change);
-    if (!changed.equals(saved)) {
-      write(request, changed.orElseThrow());
-      flush();
+    Optional<Message> redacted = saved.map(remove);
+    if (!redacted.equals(saved) && !save(file, redacted)) {
+      save(file, Optional.empty());
     }
   }
 
   synchronized void flush() {
     nextWriteAt = loop.now() + WRITE_INTERVAL_MS;
     scheduled.set(false);
-    for (Path file : List.copyOf(unwritten.keySet())) {
-      Optional<Message> response = unwritten.remove(file);
-      try {
-        if (response.isPresent()) {
-          replace(file, response.get().toByteArray());
-        } else {
-          Files.deleteIfExists(file);
-        }
-        warned = false;
-      } catch (IOException e) {
-        Loop.LOG.log(
-            warned ? Level.DEBUG : Level.WARNING,
-            "cannot write the cache; check ROLLCALL_CACHE: " + e);
-        warned = true;
+    List.copyOf(unwritten.keySet()).forEach(this::flush);
+  }
+
+  private void flush(Path file) {
+    if (unwritten.containsKey(file)) {
+      save(file, unwritten.remove(file));
+    }
+  }
+
+  private boolean save(Path file, Optional<Message> response) {
+    try {
+      if (response.isPresent()) {
+        replace(file, response.get().toByteArray());
+      } else {
+        Files.deleteIfExists(file);
       }
+      warned = false;
+      return true;
+    } catch (IOException e) {
+      Loop.LOG.log(
+          warned ? Level.DEBUG : Level.WARNING,
+          "cannot write the cache; check ROLLCALL_CACHE: " + e);
+      warned = true;
+      return false;
     }
   }
 

@@ -86,8 +86,8 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     }
   }
 
-  /** Before any listener runs, {@code save} gets whether the parser accepts the values. */
-  void received(Map<String, String> values, boolean provisional, Consumer<Boolean> save) {
+  /** Saves only valid values, since the program could not start from others. */
+  void received(Map<String, String> values, boolean provisional, Runnable save) {
     callbacks.execute(
         () -> {
           if (closed.isDone()) {
@@ -96,24 +96,28 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
           if (!values.equals(lastInput)) {
             lastInput = provisional ? null : values;
             parse(values, provisional, save);
-          } else {
+          } else if (lastInputValid) {
             // An unchanged value may have become a secret.
-            save.accept(lastInputValid);
+            save.run();
           }
         });
+  }
+
+  /** Runs the task on a worker, after the values received so far have been parsed and saved. */
+  void runInOrder(Runnable task) {
+    callbacks.execute(task);
   }
 
   void failed(RollcallException error) {
     callbacks.execute(() -> report(error));
   }
 
-  private void parse(Map<String, String> values, boolean provisional, Consumer<Boolean> save) {
+  private void parse(Map<String, String> values, boolean provisional, Runnable save) {
     T former = value;
     lastInputValid = false;
     try {
       value = parser.apply(values);
     } catch (Throwable e) {
-      save.accept(false);
       // Provisional values may lack a secret or a new key, so wait for the real ones.
       if (!provisional) {
         report(
@@ -127,7 +131,7 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
       return;
     }
     lastInputValid = true;
-    save.accept(true);
+    save.run();
     if (!ready.complete(null) && !Objects.equals(former, value)) {
       changeListeners.forEach(listener -> Loop.logging(() -> listener.accept(value)).run());
     }

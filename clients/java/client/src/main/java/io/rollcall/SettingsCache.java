@@ -8,52 +8,55 @@ import io.rollcall.v1.WatchConfigRequest;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * The cached settings of one watch. An instance prefers its own file, which has its releases. A
  * second file serves a program whose id changes with each start.
  */
 final class SettingsCache {
+  /** No instance can have this id. */
+  private static final String ANY_INSTANCE = "/";
+
   private final Cache cache;
-  private final WatchConfigRequest own;
-  private final WatchConfigRequest shared;
+  private final List<WatchConfigRequest> files;
 
   SettingsCache(Cache cache, WatchConfigRequest request) {
     this.cache = cache;
-    own = request;
-    shared = request.toBuilder().clearInstance().build();
+    files =
+        request.getInstance().isEmpty()
+            ? List.of(request)
+            : List.of(request, request.toBuilder().setInstance(ANY_INSTANCE).build());
   }
 
   /** Passes a valid file to the consumer, on the loop. */
   void read(Consumer<ListConfigResponse> consumer) {
-    cache.read(own, shared, ListConfigResponse.parser(), consumer);
+    cache.read(files.get(0), files.get(files.size() - 1), ListConfigResponse.parser(), consumer);
   }
 
-  /**
-   * Saves only valid settings, since the program could not start from others. After invalid ones,
-   * it blocks to remove the keys that have become secret from the files.
-   */
-  void save(ListConfigResponse latest, boolean valid) {
-    Set<String> secrets =
-        latest.getEntriesList().stream()
-            .filter(ConfigEntry::getSecret)
-            .map(ConfigEntry::getKey)
-            .collect(toSet());
-    Predicate<ConfigEntry> isPlain = entry -> !secrets.contains(entry.getKey());
-    for (WatchConfigRequest file : Set.copyOf(List.of(own, shared))) {
-      if (valid) {
-        cache.write(file, filter(latest, isPlain));
-      } else if (!secrets.isEmpty()) {
-        cache.update(file, ListConfigResponse.parser(), saved -> filter(saved, isPlain));
-      }
+  void save(ListConfigResponse latest) {
+    ListConfigResponse plain = without(secretsOf(latest), latest);
+    files.forEach(file -> cache.write(file, plain));
+  }
+
+  /** Removes the keys that have become secret since they were saved. Blocks. */
+  void removeSecrets(ListConfigResponse latest) {
+    Set<String> secrets = secretsOf(latest);
+    for (WatchConfigRequest file : files) {
+      cache.redact(file, ListConfigResponse.parser(), saved -> without(secrets, saved));
     }
   }
 
-  private static ListConfigResponse filter(ListConfigResponse list, Predicate<ConfigEntry> keep) {
-    return list.toBuilder()
-        .clearEntries()
-        .addAllEntries(list.getEntriesList().stream().filter(keep).toList())
-        .build();
+  /** A gradual release counts as secret while its key is. */
+  private static Set<String> secretsOf(ListConfigResponse list) {
+    return list.getEntriesList().stream()
+        .filter(ConfigEntry::getSecret)
+        .flatMap(entry -> Stream.of(entry.getKey(), entry.getKey() + SettingsWatch.NEXT))
+        .collect(toSet());
+  }
+
+  private static ListConfigResponse without(Set<String> keys, ListConfigResponse list) {
+    var rest = list.getEntriesList().stream().filter(entry -> !keys.contains(entry.getKey()));
+    return list.toBuilder().clearEntries().addAllEntries(rest.toList()).build();
   }
 }

@@ -27,8 +27,8 @@ import java.util.concurrent.CompletableFuture;
  * Follows the keys under a prefix. If the first batch is late, it uses a stale list or the cache.
  */
 final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigResponse> {
+  static final String NEXT = "/.next";
   private static final long SILENCE_MS = 15_000;
-  private static final String NEXT = "/.next";
 
   private final WatchConfigRequest request;
   private final Settings<?> settings;
@@ -130,12 +130,17 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     batch.forEach(
         entry ->
             entries.compute(entry.getKey(), (key, former) -> entry.getDeleted() ? null : entry));
+    boolean hasNewSecrets = batch.stream().anyMatch(ConfigEntry::getSecret);
     batch.clear();
     position = reached;
     started.complete(null);
     var latest =
         ListConfigResponse.newBuilder().setHeader(reached).addAllEntries(entries.values()).build();
-    settings.received(valuesOf(entries.values()), false, valid -> cache.save(latest, valid));
+    if (hasNewSecrets) {
+      // First, since the parser may reject this change, and the program may then exit.
+      settings.runInOrder(() -> cache.removeSecrets(latest));
+    }
+    settings.received(valuesOf(entries.values()), false, () -> cache.save(latest));
   }
 
   private void listStale(ListConfigResponse.Builder listed, String afterKey) {
@@ -175,7 +180,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
 
   private void offer(ListConfigResponse listed) {
     provisional = listed.getHeader();
-    settings.received(valuesOf(listed.getEntriesList()), true, valid -> {});
+    settings.received(valuesOf(listed.getEntriesList()), true, () -> {});
   }
 
   /** Members apply releases and hide special keys only in a watch with an id. */

@@ -1,6 +1,7 @@
 package io.rollcall;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.Int32Value;
 import java.io.IOException;
@@ -42,5 +43,23 @@ class CacheTest {
     assertEquals(List.of(Int32Value.of(42)), read);
     cache.read(Int32Value.of(2), Int32Value.of(1), Int32Value.parser(), read::add);
     assertEquals(2, read.size());
+  }
+
+  @Test
+  void deletesAFileThatItCannotRedact(@TempDir Path directory) {
+    var loop = new Loop();
+    loop.close();
+    var cache = new Cache(loop, directory.toString(), List.of());
+    cache.write(Int32Value.of(1), Int32Value.of(42));
+    cache.redact(
+        Int32Value.of(1),
+        Int32Value.parser(),
+        saved -> {
+          // A directory in its place fails the write, even for root.
+          var file = directory.toFile().listFiles()[0];
+          assertTrue(file.delete() && file.mkdir());
+          return Int32Value.of(0);
+        });
+    assertEquals(0, directory.toFile().list().length);
   }
 }

@@ -162,7 +162,11 @@ class SettingsTest extends ClientFixture {
   @Test
   void dropsANewSecretFromTheCacheOfAnEarlierRun() {
     restart(builder.cacheDirectory(directory));
-    open(Function.identity(), entry("a", "1"), entry("token", "t"));
+    open(
+        Function.identity(),
+        entry("a", "1"),
+        entry("token", "t"),
+        entry("token/.next", "t").setFlags(100));
     restart(builder);
     assertReason(
         "INVALID_FIELD",
@@ -178,6 +182,15 @@ class SettingsTest extends ClientFixture {
     open(Function.identity(), entry("a", "1"));
     assertEquals(Map.of("a", "released"), restartFromCache("me"));
     assertEquals(Map.of("a", "1"), restartFromCache("new"));
+  }
+
+  @Test
+  void keepsTheCacheOfAProgramWithoutAnIdApart() {
+    restart(builder.cacheDirectory(directory).id(""));
+    open(Function.identity(), entry("a", "1"));
+    restart(builder.id("me"));
+    open(Function.identity(), entry("a", "released"));
+    assertEquals(Map.of("a", "1"), restartFromCache(""));
   }
 
   @Test
