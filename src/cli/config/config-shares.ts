@@ -14,19 +14,26 @@ export async function nextOf(client: RollcallClient, namespace: string, key: str
   return (await client.config.get(nextKeyOf(key), { namespace })).entry;
 }
 
-/** Prints a note if the changed key has an active release. */
-export async function noteRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
-  const state = await stateOf(client, context, key);
-  if (state !== undefined) context.output.message(`note: ${state}; to abort it, run: ${abort(key)}`);
+/** Prints a note if the changed key has an active release. `isSecret`: the change has made the key secret. */
+export async function noteRelease(
+  client: RollcallClient,
+  context: CliContext,
+  key: string,
+  isSecret = false,
+): Promise<void> {
+  const next = await readableNextOf(client, context, key);
+  if (next === undefined) return;
+  const plain = isSecret && !next.secret ? ', which is not secret' : '';
+  context.output.message(`note: ${stateOf(key, next)}${plain}; to abort it, run: ${abort(key)}`);
 }
 
 /** @throws CliError during a release: the user may mean to abort it, but a rollback would undo the current value. */
 export async function rejectDuringRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
-  const state = await stateOf(client, context, key);
+  const next = await readableNextOf(client, context, key);
   // A deleted key has no present value.
-  if (state === undefined || (await isDeleted(client, context, key))) return;
+  if (next === undefined || (await isDeleted(client, context, key))) return;
   const hint = `abort it first: ${abort(key)}; or choose the version to restore with --to`;
-  throw new CliError(exitCodes.conflict, state, hint, { reason: 'CHANGED_MEANWHILE', field: 'to' });
+  throw new CliError(exitCodes.conflict, stateOf(key, next), hint, { reason: 'CHANGED_MEANWHILE', field: 'to' });
 }
 
 async function isDeleted(client: RollcallClient, { namespace }: CliContext, key: string): Promise<boolean> {
@@ -34,10 +41,17 @@ async function isDeleted(client: RollcallClient, { namespace }: CliContext, key:
   return entries[0]?.deleted === true;
 }
 
-async function stateOf(client: RollcallClient, { namespace }: CliContext, key: string): Promise<string | undefined> {
+function stateOf(key: string, next: ConfigEntry): string {
+  return `a release gives ${next.flags} % of the instances another value of ${key}`;
+}
+
+async function readableNextOf(
+  client: RollcallClient,
+  { namespace }: CliContext,
+  key: string,
+): Promise<ConfigEntry | undefined> {
   try {
-    const next = await nextOf(client, namespace, key);
-    return next && `a release gives ${next.flags} % of the instances another value of ${key}`;
+    return await nextOf(client, namespace, key);
   } catch (error) {
     // The user may have permission to write this key, but not to read its `.next` key.
     if (error instanceof ClientError) return undefined;

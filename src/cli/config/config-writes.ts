@@ -75,7 +75,7 @@ Examples:
       }
       await withKeyAdvice(context, key, async (client) => {
         await printWritten(context, key, await putPreserving(client, context.namespace, key, bytes, flags));
-        await noteRelease(client, context, key);
+        await noteRelease(client, context, key, flags.secret);
       });
     });
   addDelete(config, io);

@@ -91,7 +91,9 @@ export class Restoration {
       const problem = 'a session held it at the time of the backup';
       return this.#options.onStep({ kind: 'key', namespace, name: parsed.id, outcome: 'skipped', problem }, undefined);
     }
-    const { flags, isSecret: secret, value: content } = version;
+    const { flags, isSecret, value: content } = version;
+    // As in a rollback, a key that has become secret stays secret.
+    const secret = isSecret ? true : undefined;
     return this.#takeKey(namespace, { key: parsed.id, value: content, flags, secret, isLock: isLock(version) });
   }
 

@@ -163,7 +163,7 @@ describe('a release', () => {
   it('keeps a key secret that became so meanwhile, unless it is given --no-secret', async () => {
     for (const key of ['web/a', 'web/b', 'web/c']) {
       await told('release', key, `new ${key}`, '--share', '5');
-      await told('set', key, 'old', '--secret');
+      expect((await config('set', key, 'old', '--secret')).stderr).toContain(`value of ${key}, which is not secret`);
     }
     await told('release', 'web/b', '--share', '50');
     await told('release', 'web/c', '--share', '20', '--no-secret');

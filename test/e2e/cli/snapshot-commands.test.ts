@@ -220,6 +220,12 @@ describe('rollcall snapshot restore', () => {
     ]);
   });
 
+  it('keeps a key secret that was plain in the backup', async () => {
+    await client.config.put('web/a', 'new', { namespace, secret: true });
+    await cli('--namespace', namespace, 'snapshot', 'restore', backup, '--into-running', '--keys', 'web/a');
+    expect((await client.config.get('web/a', { namespace })).entry).toMatchObject({ text: 'old web/a', secret: true });
+  });
+
   it('restores only the selected records', async () => {
     const of = async (...flags: readonly string[]): Promise<string> =>
       (await cli('--namespace', namespace, 'snapshot', 'restore', backup, '--into-running', '--dry-run', ...flags))
