@@ -71,6 +71,12 @@ export class CacheFiles {
     };
   }
 
+  /** Resolves when the results so far are written. */
+  async flush(): Promise<void> {
+    for (const path of Array.from(this.#pending.keys())) await this.#inOrder(() => this.#flushFile(path));
+    await this.#lastTask;
+  }
+
   /** Writes pending results without further delay. */
   close(): void {
     this.#closed.abort();
@@ -102,7 +108,7 @@ export class CacheFiles {
   async #writePending(): Promise<void> {
     this.#isWriting = true;
     while (this.#pending.size > 0) {
-      for (const path of Array.from(this.#pending.keys())) await this.#inOrder(() => this.#flush(path));
+      await this.flush();
       await pause(this.#options.clock, clientLimits.cacheWriteIntervalMs, this.#closed.signal);
     }
     this.#isWriting = false;
@@ -113,14 +119,14 @@ export class CacheFiles {
     return this.#lastTask;
   }
 
-  async #flush(path: string): Promise<void> {
+  async #flushFile(path: string): Promise<void> {
     const content = this.#pending.get(path);
     this.#pending.delete(path);
     if (content !== undefined) await this.#write(path, content).catch((error: unknown) => this.#warnOfWrite(error));
   }
 
   async #redact<Value>(path: string, remove: (saved: Value) => Value | undefined): Promise<void> {
-    await this.#flush(path);
+    await this.#flushFile(path);
     const saved = this.#read<Value>(path, true);
     const value = saved && remove(saved.value);
     if (saved === undefined || value === undefined) return;

@@ -160,6 +160,8 @@ async function supervise(
     return await new Supervisor({ ...own, ownEnvironment: own.environment }, context, client, config, identity).run();
   } finally {
     await identity?.close(plan.graceMs);
+    // After a failure, the process exits without waiting for background writes.
+    await client.config.flushCache();
   }
 }
 

@@ -59,6 +59,7 @@ export class RunConfig {
   readonly #clock: Clock;
   readonly #client: RollcallClient;
   readonly #namespace: string;
+  readonly #output: CliContext['output'];
   readonly #closed = new AbortController();
   readonly #changes: AsyncIterator<{
     readonly entries: ReadonlyMap<string, ConfigEntry>;
@@ -102,6 +103,7 @@ export class RunConfig {
     this.#clock = clockOf(context);
     this.#client = client;
     this.#namespace = namespace;
+    this.#output = context.output;
     const { signal } = this.#closed;
     const onDenied = (error: ClientError): void => {
       if (this.#command === undefined) throw error;
@@ -220,7 +222,11 @@ export class RunConfig {
 
   #apply(settings: Settings): Variables {
     const variables = this.#variablesOf(settings);
-    const { directory } = this.#plan;
+    const { directory, prefix } = this.#plan;
+    if ('PATH' in variables && !('PATH' in this.variables)) {
+      const effect = 'replaces $PATH, in which programs are searched';
+      this.#output.message(`rollcall: the setting ${prefix}path ${effect}; rename it if you do not want that`);
+    }
     if (directory !== undefined) {
       try {
         writeSettings(directory, settings);

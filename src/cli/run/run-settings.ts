@@ -20,6 +20,8 @@ export type Settings = ReadonlyMap<string, Uint8Array>;
 /** Linux's size limit for one `NAME=value`. */
 const variableBytesMax = 128 * 1024 - 1;
 
+const useFiles = 'use --config-files for long or binary values';
+
 /** A manifest of the written files, so that the next start can remove the files of deleted keys. */
 const listName = '.rollcall-files.json';
 
@@ -55,8 +57,8 @@ export function variablesOf(settings: Settings, reserved: readonly string[]): Re
     if (other !== undefined) throw wrongKey(key, `and ${other} would both be $${name}`);
     if (/^\d/.test(name)) throw wrongKey(key, 'begins with a digit, which is invalid in a variable name');
     if (reserved.includes(name)) throw wrongKey(key, `would replace $${name}, which this command sets`);
-    if (!isText(value)) throw wrongKey(key, 'has a binary value');
-    if (name.length + 1 + value.length > variableBytesMax) throw wrongKey(key, 'is too long for a variable');
+    if (!isText(value)) throw wrongKey(key, 'has a binary value', useFiles);
+    if (name.length + 1 + value.length > variableBytesMax) throw wrongKey(key, 'is too long for a variable', useFiles);
     names.set(name, key);
     variables[name] = Buffer.from(value).toString();
   }
@@ -131,7 +133,6 @@ function replaceFile(file: string, content: Uint8Array | string): void {
   renameSync(`${file}.new`, file);
 }
 
-function wrongKey(key: string, why: string): CliError {
-  const hint = 'rename the key, or use --config-files for long or binary values';
+function wrongKey(key: string, why: string, hint = 'rename the key'): CliError {
   return new CliError(exitCodes.usage, `the key ${key} ${why}`, hint, { field: 'with-config' });
 }

@@ -56,6 +56,11 @@ export class ConfigOrders {
   }
 
   /** @internal */
+  async flushCache(): Promise<void> {
+    await this.#cache?.flush();
+  }
+
+  /** @internal */
   close(): void {
     this.#watches.close();
   }

@@ -94,6 +94,16 @@ describe('rollcall run --with-config', () => {
     expect(scratch.read('secret')).toBe('one ');
   });
 
+  it('warns of a setting that replaces PATH, and saves the cache although the command fails', async () => {
+    const service = newService();
+    await client.config.put(`${service}/path`, '/api');
+    const cache = scratch.file(`${service}.cache`);
+    const each = runCommand(service, ['--with-config', service], ['true'], { ROLLCALL_CACHE: cache });
+    expect(await each.exitCode).toBe(127);
+    expect(each.stderr).toMatch(new RegExp(`${service}/path replaces \\$PATH.*true cannot be started`, 's'));
+    expect(readdirSync(cache)).toEqual([expect.stringMatching(/\.json$/)]);
+  });
+
   it('signals the server that a script has started, not the script', async () => {
     const service = newService();
     await client.config.put(`${service}/greeting`, 'one');
