@@ -280,6 +280,7 @@ export class ConfigOrders {
       listStale: (signal) => this.list({ consistency: 'stale', signal, ...query }),
       cache: this.#cache?.file('settings', query),
       wasAccepted,
+      signal: options.signal,
       clock: this.#clock,
       warn: (message) => this.#defaults?.warn(message),
     });

@@ -181,6 +181,22 @@ it('removes a new secret from the file of an earlier run, if the start fails', a
   await expectCacheWithoutToken(1);
 });
 
+it('does not open a view that is aborted during the removal', async () => {
+  const { admin, client } = await cachePlainToken();
+  client.close();
+  await admin.put('shop/token', 'hunter2', { secret: true });
+  const aborted = new AbortController();
+  // Each write draws the name of its temporary file.
+  const below = (purpose: string): number => {
+    if (purpose === 'cache-file') aborted.abort();
+    return 0;
+  };
+  const random = Object.assign(new SeededRandom(1), { below });
+  await expect(open({ random }).config.view({ signal: aborted.signal, ...shop })).rejects.toMatchObject({
+    reason: 'CLOSED',
+  });
+});
+
 it.each(['running', 'promoted'])('removes a %s release of a key that becomes secret', async (release) => {
   const client = open({ clock: undefined });
   await client.config.put('shop/count', '1');
