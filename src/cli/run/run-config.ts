@@ -224,8 +224,9 @@ export class RunConfig {
     const variables = this.#variablesOf(settings);
     const { directory, prefix } = this.#plan;
     if ('PATH' in variables && !('PATH' in this.variables)) {
+      const name = [...settings.keys()].find((each) => each.toUpperCase() === 'PATH');
       const effect = 'replaces $PATH, in which programs are searched';
-      this.#output.message(`rollcall: the setting ${prefix}path ${effect}; rename it if you do not want that`);
+      this.#output.message(`rollcall: the setting ${prefix}${name} ${effect}; rename it if you do not want that`);
     }
     if (directory !== undefined) {
       try {
