@@ -142,7 +142,11 @@ export async function writeKeys(
   reason: string | undefined,
 ): Promise<CliError | undefined> {
   try {
-    const then = batch.map(({ after }) => after);
+    // A key that was plain when it was read may have become secret since.
+    const then = batch.map(({ after, before }) => ({
+      ...after,
+      secret: after.secret || before?.secret === true ? after.secret : undefined,
+    }));
     const done = await client.config.txn({ namespace, then, checkSchema: false, reason });
     for (const [i, step] of batch.entries()) versions.set(step, done.versions[i] ?? 0);
     return undefined;

@@ -6,6 +6,7 @@ import type { ConfigEntry, ConfigWritten } from '../../client/config/config-type
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
 import { counted } from '../../base/text/quantities.ts';
+import { isSecretRelease } from '../../domain/settings/release-secrecy.ts';
 import { withKeyAdvice } from './config-errors.ts';
 import { putPreserving } from './config-put.ts';
 import { nextOf } from './config-shares.ts';
@@ -134,7 +135,7 @@ async function start(
   const grown = value === undefined ? next : undefined;
   return putPreserving(client, namespace, nextKeyOf(key), after, {
     flags: share,
-    secret: secret ?? isSecretRelease(present, next),
+    secret: secret ?? (isSecretRelease(present, next) || (grown === undefined && present?.secret === true)),
     schema: schema && grown === undefined,
     // When only the share changes, the value must be unchanged since the read, and keeps its reason.
     ifVersion: grown?.version,
@@ -142,14 +143,9 @@ async function start(
   });
 }
 
-/** A release that is newer than its key decides, since it may have had `--no-secret`. */
-function isSecretRelease(present: ConfigEntry | undefined, next: ConfigEntry | undefined): boolean {
-  return next?.secret === true || (present?.secret === true && present.modifyRevision >= (next?.modifyRevision ?? 0));
-}
-
 async function promoted(
   client: RollcallClient,
-  { namespace }: CliContext,
+  { namespace, output }: CliContext,
   key: string,
   reason: string | undefined,
 ): Promise<ConfigWritten> {
@@ -166,7 +162,11 @@ async function promoted(
       checkSchema: false,
       reason: reason ?? (next.reason === '' ? `released to ${next.flags} % before` : next.reason),
     });
-    if (succeeded) return { header, version: versions[0] ?? 0, changed: true };
+    if (!succeeded) continue;
+    if (present?.secret === true && !secret) {
+      output.message(`note: ${key} is plain now, as its release was; to hide it, set it again with --secret`);
+    }
+    return { header, version: versions[0] ?? 0, changed: true };
   }
   const hint = `see who changes it: \`rollcall config history ${quoteIfNeeded(key)}\``;
   throw new CliError(exitCodes.conflict, `too many concurrent changes to ${key}`, hint, {

@@ -23,7 +23,7 @@ export async function noteRelease(
 ): Promise<void> {
   const next = await readableNextOf(client, context, key);
   if (next === undefined) return;
-  const plain = isSecret && !next.secret ? ', which is not secret' : '';
+  const plain = isSecret && !next.secret ? ', and that value is not secret' : '';
   context.output.message(`note: ${stateOf(key, next)}${plain}; to abort it, run: ${abort(key)}`);
 }
 

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { semaphoreFlags } from '../../domain/settings/key-flags.ts';
+import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
@@ -91,9 +92,7 @@ export class Restoration {
       const problem = 'a session held it at the time of the backup';
       return this.#options.onStep({ kind: 'key', namespace, name: parsed.id, outcome: 'skipped', problem }, undefined);
     }
-    const { flags, isSecret, value: content } = version;
-    // As in a rollback, a key that has become secret stays secret.
-    const secret = isSecret ? true : undefined;
+    const { flags, isSecret: secret, value: content } = version;
     return this.#takeKey(namespace, { key: parsed.id, value: content, flags, secret, isLock: isLock(version) });
   }
 
@@ -127,9 +126,14 @@ export class Restoration {
     this.#keys = [];
     if (keys.length === 0) return;
     const present = await readCurrentEntries(client, namespace, keys);
+    const releasedKeys = keys.flatMap(({ key }) => releasedKeyOf(key) ?? []).map((key) => ({ key }));
+    const released = await readCurrentEntries(client, namespace, releasedKeys);
     const steps: KeyStep[] = [];
     for (const key of keys) {
-      const step = stepOf(key, present.get(key.key));
+      const before = present.get(key.key);
+      // A key that has become secret since the backup stays secret, and so does its release.
+      const isSecret = before?.secret === true || released.get(releasedKeyOf(key.key) ?? '')?.secret === true;
+      const step = stepOf(key, before, isSecret ? true : undefined);
       if (step.outcome !== 'unchanged' && (key.isLock || step.before?.lock === true))
         await this.#writeLock(namespace, step);
       else steps.push(step);

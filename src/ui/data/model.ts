@@ -306,6 +306,7 @@ export interface ConfigJson {
   readonly value?: string;
   readonly flags?: string;
   readonly version: string;
+  readonly modifyRevision?: string;
   readonly secret?: boolean;
   readonly deleted?: boolean;
   readonly identity?: string;

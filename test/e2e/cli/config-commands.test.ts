@@ -161,14 +161,17 @@ describe('a release', () => {
   });
 
   it('keeps a key secret that became so meanwhile, unless it is given --no-secret', async () => {
-    for (const key of ['web/a', 'web/b', 'web/c']) {
+    for (const key of ['web/a', 'web/b', 'web/c', 'web/d']) {
       await told('release', key, `new ${key}`, '--share', '5');
-      expect((await config('set', key, 'old', '--secret')).stderr).toContain(`value of ${key}, which is not secret`);
+      expect((await config('set', key, 'old', '--secret')).stderr).toContain('that value is not secret');
     }
     await told('release', 'web/b', '--share', '50');
     await told('release', 'web/c', '--share', '20', '--no-secret');
     await told('release', 'web/c', '--share', '50');
-    for (const key of ['web/a', 'web/b', 'web/c']) await told('promote', key);
+    await told('release', 'web/a', '--share', '5', '--no-secret');
+    await told('release', 'web/a', 'new web/a again', '--share', '5');
+    for (const key of ['web/a', 'web/b', 'web/d']) await told('promote', key);
+    expect((await config('promote', 'web/c')).stderr).toContain('web/c is plain now');
     expect((await told('list')).match(/new web\/./g)).toEqual(['new web/c']);
   });
 });

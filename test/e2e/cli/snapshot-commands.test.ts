@@ -220,10 +220,14 @@ describe('rollcall snapshot restore', () => {
     ]);
   });
 
-  it('keeps a key secret that was plain in the backup', async () => {
-    await client.config.put('web/a', 'new', { namespace, secret: true });
-    await cli('--namespace', namespace, 'snapshot', 'restore', backup, '--into-running', '--keys', 'web/a');
-    expect((await client.config.get('web/a', { namespace })).entry).toMatchObject({ text: 'old web/a', secret: true });
+  it('keeps a key and its release secret that were plain in the backup', async () => {
+    const own = { namespace: 'snapshot-secrets' };
+    for (const key of ['a', 'a/.next']) await client.config.put(key, 'old', own);
+    await told('save', scratch.file('plain'));
+    await client.config.txn({ then: [{ put: 'a', value: 'new', secret: true }, { delete: 'a/.next' }], ...own });
+    await cli('--namespace', own.namespace, 'snapshot', 'restore', scratch.file('plain'), '--into-running');
+    const restored = { text: 'old', secret: true };
+    expect((await client.config.list(own)).entries).toMatchObject([restored, restored]);
   });
 
   it('restores only the selected records', async () => {

@@ -221,6 +221,16 @@ describe('the page', () => {
     });
   });
 
+  it('keeps a key secret that became so during its release', async () => {
+    await setKey('token/.next', 'hunter2');
+    await post('config/put', { key: 'token', secret: true });
+    await open('configuration/default/token');
+    await act(page, 'Promote…', 'Promote');
+    await page.getByRole('button', { name: 'Promote…' }).waitFor({ state: 'detached' });
+    const found = await fetch(`${url(0)}/api/v1/config/list?prefix=token`);
+    expect(await found.json()).toMatchObject({ entries: [{ key: 'token', secret: true }] });
+  });
+
   it('creates, changes and deletes a key, and shows that live in other tabs', async () => {
     const other = await browser.newPage();
     await other.goto(`${url(1)}/ui/#/configuration`);

@@ -1,4 +1,5 @@
 // Key changes that need no new value. Each applies only to the versions that the user saw when the form opened.
+import { isSecretRelease } from '../../../domain/settings/release-secrecy.ts';
 import { ChangeForm, useFixed } from '../../components/action.tsx';
 import { call } from '../../data/api.ts';
 import type { ConfigJson } from '../../data/model.ts';
@@ -55,6 +56,7 @@ export function RollbackForm(props: KeyState & { readonly to: ConfigJson }) {
 
 export function PromoteForm(props: KeyState & { readonly next: ConfigJson }) {
   const { isHidden, name: key, namespace, next, present } = useFixed(props);
+  const secret = isSecretRelease(present, next);
   const promote = async (reason: string): Promise<void> => {
     const { succeeded } = await call<{ succeeded: boolean }>('config/txn', {
       namespace,
@@ -63,7 +65,7 @@ export function PromoteForm(props: KeyState & { readonly next: ConfigJson }) {
         { key: next.key, version: next.version },
       ],
       then: [
-        { key, value: next.value, secret: next.secret, flags: keptFlags(present) },
+        { key, value: next.value, secret, flags: keptFlags(present) },
         { key: next.key, delete: true },
       ],
       reason: reason || next.reason,
@@ -71,7 +73,13 @@ export function PromoteForm(props: KeyState & { readonly next: ConfigJson }) {
     if (!succeeded) throw new Error('The key or its release has changed. Close this form, and review it again.');
   };
   return (
-    <ChangeForm submit="Promote" words={['config', 'promote', key]} namespace={namespace} onSubmit={promote}>
+    <ChangeForm
+      submit="Promote"
+      warning={present?.secret && !secret ? 'The key becomes plain, as its release is' : undefined}
+      words={['config', 'promote', key]}
+      namespace={namespace}
+      onSubmit={promote}
+    >
       <Difference before={textOf(present)} after={textOf(next)} isHidden={isHidden} />
     </ChangeForm>
   );

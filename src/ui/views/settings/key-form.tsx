@@ -40,7 +40,7 @@ export function KeyForm(props: KeyFormProps) {
   const [draft, setDraft] = useState<Draft>({
     key: name,
     value: textOf(source) ?? '',
-    secret: source?.secret ?? false,
+    secret: present?.secret === true || release?.next?.secret === true,
     share: release?.next?.flags ?? '10',
   });
   const [{ error, isChecked, warning }, setStep] = useState<{
