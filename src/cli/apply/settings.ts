@@ -1,12 +1,10 @@
 import { FileError } from '../../base/text/file-text.ts';
 import { formatBytes } from '../../base/text/quantities.ts';
-import type { RollcallClient } from '../../client/client.ts';
-import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { readSchema } from '../../client/config/schema-check.ts';
 import type { ObjectName } from '../../domain/applied.ts';
 import { nextKeyOf } from '../../domain/settings/special-keys.ts';
-import { readCurrentEntries, stepOf } from '../config/config-import.ts';
+import { readCurrentEntries, readPermittedEntries, stepOf } from '../config/config-import.ts';
 import { isText } from '../config/config-text.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
 import type { FileKey } from '../config/key-parts.ts';
@@ -31,7 +29,8 @@ export async function compareSettings(
       namespace,
       group.map(({ name }) => ({ key: name })),
     );
-    const releases = await readReleases(client, namespace, group);
+    const nextKeys = group.map(({ name }) => nextKeyOf(name));
+    const releases = await readPermittedEntries(client, namespace, nextKeys);
     for (const setting of group) {
       const comparison = compare(setting, entries.get(setting.name), releases.get(nextKeyOf(setting.name)));
       compared.push(comparison);
@@ -46,21 +45,6 @@ export async function compareSettings(
   );
   if (problems.length > 0) throw new FileError(problems);
   return compared;
-}
-
-async function readReleases(
-  client: RollcallClient,
-  namespace: string,
-  settings: readonly Setting[],
-): Promise<ReadonlyMap<string, ConfigEntry>> {
-  const keys = settings.map(({ name }) => ({ key: nextKeyOf(name) }));
-  try {
-    return await readCurrentEntries(client, namespace, keys);
-  } catch (error) {
-    // A rule for single keys does not cover their releases.
-    if (error instanceof ClientError && error.reason === 'PERMISSION_DENIED') return new Map();
-    throw error;
-  }
 }
 
 function compare(setting: Setting, entry: ConfigEntry | undefined, release: ConfigEntry | undefined): Comparison {

@@ -1,7 +1,7 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry, ConfigOperation } from '../../client/config/config-types.ts';
-import { nextKeyOf } from '../../client/config/next-key.ts';
+import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import { keyError } from './config-errors.ts';
 import { printableLine, valueText } from './config-text.ts';
 import { type CliContext, withRetryNotices } from '../context.ts';
@@ -54,8 +54,7 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
   const { output } = context;
   for (const note of notes) output.message(`note: ${note}`);
   await withRetryNotices(context, async (client) => {
-    const present = await readCurrentEntries(client, context.namespace, keys);
-    const steps = keys.map((key) => stepOf(key, present.get(key.key), flags.secret));
+    const steps = await planSteps(client, context.namespace, keys, flags.secret);
     const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
     if (flags.schema) {
       const values = Object.fromEntries(changes.map(({ after }) => [after.put, after.value]));
@@ -79,6 +78,40 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
         : `${counted(versions.size, 'key')} written, ${left} not; the same command writes the rest`;
     throw new CliError(failure.exitCode, `${message}; ${state}`, hint, failure);
   });
+}
+
+/** Plans a step for each key. A release that changes is secret if its key is, unless it says otherwise. */
+export async function planSteps(
+  client: RollcallClient,
+  namespace: string,
+  keys: readonly FileKey[],
+  isSecret?: true,
+): Promise<Step[]> {
+  const present = await readCurrentEntries(client, namespace, keys);
+  const planned = keys.map((key) => ({ key, step: stepOf(key, present.get(key.key), isSecret) }));
+  const written = new Map(planned.map(({ step: { after } }) => [after.put, after]));
+  const others = keys.flatMap(({ key }) => releasedKeyOf(key) ?? []).filter((key) => !written.has(key));
+  const released = await readPermittedEntries(client, namespace, others);
+  return planned.map(({ key, step }) => {
+    const name = releasedKeyOf(key.key);
+    if (name === undefined || key.secret !== undefined || step.outcome === 'unchanged') return step;
+    return (written.get(name) ?? released.get(name))?.secret === true ? stepOf(key, step.before, true) : step;
+  });
+}
+
+/** Finds nothing without permission: a rule for a key need not cover its release, nor the other way round. */
+export async function readPermittedEntries(
+  client: RollcallClient,
+  namespace: string,
+  names: readonly string[],
+): Promise<ReadonlyMap<string, ConfigEntry>> {
+  const keys = names.map((key) => ({ key }));
+  try {
+    return await readCurrentEntries(client, namespace, keys);
+  } catch (error) {
+    if (error instanceof ClientError && error.reason === 'PERMISSION_DENIED') return new Map();
+    throw error;
+  }
 }
 
 /** Reads the current entries of these keys. */

@@ -64,7 +64,7 @@ Examples:
       const isGiven = value !== undefined || flags.file !== undefined || given !== undefined;
       const bytes = isGiven ? await givenValue(value, flags, given, context) : undefined;
       await withKeyAdvice(context, nextKeyOf(key), async (client) => {
-        const written = await start(client, context, key, bytes, flags);
+        const written = await startRelease(client, context.namespace, key, bytes, flags);
         await printStarted(client, context, key, flags, written);
       });
     });
@@ -117,9 +117,9 @@ async function releaseOf(
   return [entry, next];
 }
 
-async function start(
+export async function startRelease(
   client: RollcallClient,
-  { namespace }: CliContext,
+  namespace: string,
   key: string,
   value: Uint8Array | undefined,
   { reason, schema, secret, share }: ReleaseFlags,
@@ -133,14 +133,20 @@ async function start(
     });
   }
   const grown = value === undefined ? next : undefined;
-  return putPreserving(client, namespace, nextKeyOf(key), after, {
+  const options = {
     flags: share,
     secret: secret ?? (isSecretRelease(present, next) || (grown === undefined && present?.secret === true)),
     schema: schema && grown === undefined,
     // When only the share changes, the value must be unchanged since the read, and keeps its reason.
     ifVersion: grown?.version,
     reason: reason ?? grown?.reason,
-  });
+  };
+  const written = await putPreserving(client, namespace, nextKeyOf(key), after, options);
+  if (options.secret || secret === false || present?.secret === true) return written;
+  // If the key has become secret since the read, this release would pass for one with `--no-secret`.
+  if ((await client.config.get(key, { namespace })).entry?.secret !== true) return written;
+  const hidden = { ...options, secret: true, schema: false, ifVersion: written.version };
+  return putPreserving(client, namespace, nextKeyOf(key), after, hidden);
 }
 
 async function promoted(

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { semaphoreFlags } from '../../domain/settings/key-flags.ts';
-import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
@@ -12,7 +11,7 @@ import { parseKey } from '../../core/state-machine/keys.ts';
 import { putValueOf } from '../../core/state-machine/tables/table-store.ts';
 import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { StateChange } from '../../core/storage/state/state-store.ts';
-import { batchesOf, readCurrentEntries, type Step as KeyStep, stepOf, writeKeys } from '../config/config-import.ts';
+import { batchesOf, planSteps, type Step as KeyStep, writeKeys } from '../config/config-import.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
 import type { FileKey } from '../config/key-parts.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
@@ -92,7 +91,9 @@ export class Restoration {
       const problem = 'a session held it at the time of the backup';
       return this.#options.onStep({ kind: 'key', namespace, name: parsed.id, outcome: 'skipped', problem }, undefined);
     }
-    const { flags, isSecret: secret, value: content } = version;
+    const { flags, isSecret, value: content } = version;
+    // As in a rollback, a key that has become secret stays secret.
+    const secret = isSecret ? true : undefined;
     return this.#takeKey(namespace, { key: parsed.id, value: content, flags, secret, isLock: isLock(version) });
   }
 
@@ -125,16 +126,10 @@ export class Restoration {
     const [keys, namespace] = [this.#keys, this.#keysOf];
     this.#keys = [];
     if (keys.length === 0) return;
-    const present = await readCurrentEntries(client, namespace, keys);
-    const releasedKeys = keys.flatMap(({ key }) => releasedKeyOf(key) ?? []).map((key) => ({ key }));
-    const released = await readCurrentEntries(client, namespace, releasedKeys);
+    const locks = new Set(keys.filter((key) => key.isLock).map(({ key }) => key));
     const steps: KeyStep[] = [];
-    for (const key of keys) {
-      const before = present.get(key.key);
-      // A key that has become secret since the backup stays secret, and so does its release.
-      const isSecret = before?.secret === true || released.get(releasedKeyOf(key.key) ?? '')?.secret === true;
-      const step = stepOf(key, before, isSecret ? true : undefined);
-      if (step.outcome !== 'unchanged' && (key.isLock || step.before?.lock === true))
+    for (const step of await planSteps(client, namespace, keys)) {
+      if (step.outcome !== 'unchanged' && (locks.has(step.after.put) || step.before?.lock === true))
         await this.#writeLock(namespace, step);
       else steps.push(step);
     }

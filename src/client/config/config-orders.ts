@@ -280,7 +280,7 @@ export class ConfigOrders {
       listStale: (signal) => this.list({ consistency: 'stale', signal, ...query }),
       cache: this.#cache?.file('settings', query),
       wasAccepted,
-      signal: options.signal,
+      isEnded: () => this.#watches.isClosed || options.signal?.aborted === true,
       clock: this.#clock,
       warn: (message) => this.#defaults?.warn(message),
     });

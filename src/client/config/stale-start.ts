@@ -20,8 +20,8 @@ interface StaleStartOptions {
   readonly cache: CacheFile<CachedSettings> | undefined;
   /** Whether the consumer has accepted the last step. If given, only such steps are cached. */
   readonly wasAccepted: (() => boolean) | undefined;
-  /** The caller's signal, which also ends `watch`. */
-  readonly signal: AbortSignal | undefined;
+  /** Whether the caller's signal or the closing of the client has ended `watch`. */
+  readonly isEnded: () => boolean;
   readonly clock: Clock;
   readonly warn: (message: string) => void;
 }
@@ -43,8 +43,8 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
     for (let next = await first; next.done !== true; next = await watch.next()) {
       // First, since the consumer may reject this step, or end the process.
       if (next.value.changed.some(({ secret }) => secret)) await removeSecrets(options.cache, next.value);
-      // The watch reports an abort, which may have come during the removal.
-      if (options.signal?.aborted) continue;
+      // The watch reports its end, which may have come during the removal.
+      if (options.isEnded()) continue;
       // A consumer that does not validate may never ask for another step.
       if (options.wasAccepted === undefined) options.cache?.write(toCached(next.value));
       yield following(before, next.value);

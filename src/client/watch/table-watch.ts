@@ -73,6 +73,10 @@ export class TableWatches {
     this.#options = options;
   }
 
+  get isClosed(): boolean {
+    return this.#closed.signal.aborted;
+  }
+
   close(): void {
     this.#closed.abort();
   }

@@ -231,6 +231,18 @@ describe('the page', () => {
     expect(await found.json()).toMatchObject({ entries: [{ key: 'token', secret: true }] });
   });
 
+  it('starts no plain release of a key that became secret while the form was open', async () => {
+    await setKey('pin', '1234');
+    await open('configuration/default/pin');
+    await act(page, 'Release gradually…', 'Review');
+    await post('config/put', { key: 'pin', secret: true });
+    await act(page, 'Release to 10%');
+    await page.getByRole('alert').getByText('The key or its release has changed').waitFor();
+    await act(page, 'Cancel');
+    const found = await fetch(`${url(0)}/api/v1/config/list?prefix=pin`);
+    expect(await found.json()).toMatchObject({ entries: [{ key: 'pin', secret: true }] });
+  });
+
   it('creates, changes and deletes a key, and shows that live in other tabs', async () => {
     const other = await browser.newPage();
     await other.goto(`${url(1)}/ui/#/configuration`);

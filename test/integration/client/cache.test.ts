@@ -181,14 +181,16 @@ it('removes a new secret from the file of an earlier run, if the start fails', a
   await expectCacheWithoutToken(1);
 });
 
-it('does not open a view that is aborted during the removal', async () => {
+it.each(['its signal', 'its client'])('does not open a view that %s ends during the removal', async (cause) => {
   const { admin, client } = await cachePlainToken();
   client.close();
   await admin.put('shop/token', 'hunter2', { secret: true });
   const aborted = new AbortController();
   // Each write draws the name of its temporary file.
   const below = (purpose: string): number => {
-    if (purpose === 'cache-file') aborted.abort();
+    if (purpose !== 'cache-file') return 0;
+    if (cause === 'its signal') aborted.abort();
+    else clients.at(-1)?.close();
     return 0;
   };
   const random = Object.assign(new SeededRandom(1), { below });

@@ -4,7 +4,7 @@ import { ChangeForm, useFixed } from '../../components/action.tsx';
 import { call } from '../../data/api.ts';
 import type { ConfigJson } from '../../data/model.ts';
 import { Difference, textOf } from './difference.tsx';
-import { keptFlags } from './key-form.tsx';
+import { changeRelease, keptFlags } from './key-form.tsx';
 
 export interface KeyState {
   readonly namespace: string;
@@ -57,21 +57,11 @@ export function RollbackForm(props: KeyState & { readonly to: ConfigJson }) {
 export function PromoteForm(props: KeyState & { readonly next: ConfigJson }) {
   const { isHidden, name: key, namespace, next, present } = useFixed(props);
   const secret = isSecretRelease(present, next);
-  const promote = async (reason: string): Promise<void> => {
-    const { succeeded } = await call<{ succeeded: boolean }>('config/txn', {
-      namespace,
-      compare: [
-        { key, version: present?.version ?? 0 },
-        { key: next.key, version: next.version },
-      ],
-      then: [
-        { key, value: next.value, secret, flags: keptFlags(present) },
-        { key: next.key, delete: true },
-      ],
-      reason: reason || next.reason,
-    });
-    if (!succeeded) throw new Error('The key or its release has changed. Close this form, and review it again.');
-  };
+  const promote = (reason: string): Promise<void> =>
+    changeRelease({ namespace, key, present, next, reason: reason || next.reason }, [
+      { key, value: next.value, secret, flags: keptFlags(present) },
+      { key: next.key, delete: true },
+    ]);
   return (
     <ChangeForm
       submit="Promote"

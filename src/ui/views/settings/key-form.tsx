@@ -158,11 +158,18 @@ interface ReviewProps extends KeyFormProps {
 function Review({ draft, isHidden = false, namespace, onBack, present, release, warning }: ReviewProps) {
   const { key, secret, share, value } = draft;
   const replaced = release ? release.next : present;
-  const condition = replaced ? { ifVersion: replaced.version } : { ifAbsent: true };
-  const target = release ? { key: nextKeyOf(key), flags: share } : { key, flags: keptFlags(present) };
+  const put = (reason: string): Promise<unknown> => {
+    const condition = present ? { ifVersion: present.version } : { ifAbsent: true };
+    const flags = keptFlags(present);
+    return call('config/put', { namespace, key, value: base64Of(value), secret, flags, reason, ...condition });
+  };
+  const putRelease = (reason: string): Promise<void> =>
+    changeRelease({ namespace, key, present, next: release?.next, reason }, [
+      { key: nextKeyOf(key), value: base64Of(value), secret, flags: share },
+    ]);
   const save = async (reason: string): Promise<void> => {
     try {
-      await call('config/put', { namespace, value: base64Of(value), secret, reason, ...target, ...condition });
+      await (release ? putRelease(reason) : put(reason));
       location.hash = linkToKey(namespace, key);
     } catch (error) {
       if (isAboutName(error)) onBack(error);
@@ -186,6 +193,25 @@ function Review({ draft, isHidden = false, namespace, onBack, present, release, 
       <Difference before={textOf(present)} after={value} isHidden={isHidden || (secret && !present?.secret)} />
     </ChangeForm>
   );
+}
+
+interface ReleaseChange {
+  readonly namespace: string;
+  readonly key: string;
+  readonly present: ConfigJson | undefined;
+  readonly next: ConfigJson | undefined;
+  readonly reason: string;
+}
+
+/** Applies operations if the key and its release are as the form showed them: either may have become secret since. */
+export async function changeRelease(change: ReleaseChange, then: readonly object[]): Promise<void> {
+  const { key, namespace, next, present, reason } = change;
+  const compare = [
+    { key, version: present?.version ?? 0 },
+    { key: nextKeyOf(key), version: next?.version ?? 0 },
+  ];
+  const { succeeded } = await call<{ succeeded: boolean }>('config/txn', { namespace, compare, then, reason });
+  if (!succeeded) throw new Error('The key or its release has changed. Close this form, and review it again.');
 }
 
 /** A write without flags keeps those of Consul's clients, which may be too large to send. */

@@ -1,0 +1,66 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { planSteps, writeKeys } from '../../../src/cli/config/config-import.ts';
+import { startRelease } from '../../../src/cli/config/config-release-command.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+
+const value = Buffer.from('imported');
+let registry: TestRegistry;
+let client: RollcallClient;
+
+beforeEach(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: registry.address });
+});
+afterEach(async () => {
+  client.close();
+  await registry.stop();
+});
+
+it('keeps keys secret that became so between the read and the write of an import', async () => {
+  const keys = [
+    { key: 'absent', value },
+    { key: 'plain', value },
+    { key: 'revealed', value, secret: false },
+  ];
+  await client.config.put('plain', 'old');
+  await client.config.put('revealed', 'old', { secret: true });
+  const steps = await planSteps(client, 'default', keys);
+
+  for (const key of ['absent', 'plain']) await client.config.put(key, 'hunter2', { secret: true });
+  expect(await writeKeys(client, 'default', steps, new Map(), undefined)).toBeUndefined();
+
+  expect((await client.config.list()).entries).toMatchObject([
+    { key: 'absent', text: 'imported', secret: true },
+    { key: 'plain', text: 'imported', secret: true },
+    { key: 'revealed', text: 'imported', secret: false },
+  ]);
+});
+
+it('imports the release of a secret key as a secret, unless the file says otherwise or nothing changes', async () => {
+  for (const key of ['stored', 'explicit', 'same', 'revealed']) await client.config.put(key, 'old', { secret: true });
+  await client.config.put('same/.next', value);
+  const steps = await planSteps(client, 'default', [
+    { key: 'stored/.next', value },
+    { key: 'new/.next', value },
+    { key: 'new', value, secret: true },
+    { key: 'explicit/.next', value, secret: false },
+    { key: 'same/.next', value },
+    { key: 'revealed', value, secret: false },
+    { key: 'revealed/.next', value },
+    { key: 'plain/.next', value },
+  ]);
+  const secrets = steps.filter(({ after }) => after.secret).map(({ after }) => after.put);
+  expect(secrets).toEqual(['stored/.next', 'new/.next', 'new']);
+});
+
+it('hides a release whose key became secret between the read and the write', async () => {
+  await client.config.put('token', 'old');
+  const put = client.config.put.bind(client.config);
+  vi.spyOn(client.config, 'put').mockImplementationOnce(async (...written) => {
+    await put('token', 'old', { secret: true });
+    return put(...written);
+  });
+  await startRelease(client, 'default', 'token', value, { share: 5, schema: true });
+  expect((await client.config.get('token/.next')).entry).toMatchObject({ text: 'imported', flags: 5, secret: true });
+});
