@@ -99,19 +99,27 @@ export async function planSteps(
   });
 }
 
-/** Finds nothing without permission: a rule for a key need not cover its release, nor the other way round. */
+/** Leaves out the keys that the user may not read: a rule for a key need not cover its release, nor the reverse. */
 export async function readPermittedEntries(
   client: RollcallClient,
   namespace: string,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, ConfigEntry>> {
-  const keys = names.map((key) => ({ key }));
-  try {
-    return await readCurrentEntries(client, namespace, keys);
-  } catch (error) {
-    if (error instanceof ClientError && error.reason === 'PERMISSION_DENIED') return new Map();
-    throw error;
+  const read = (some: readonly string[]): Promise<ReadonlyMap<string, ConfigEntry> | undefined> => {
+    const keys = some.map((key) => ({ key }));
+    return readCurrentEntries(client, namespace, keys).catch((error: unknown) => {
+      if (error instanceof ClientError && error.reason === 'PERMISSION_DENIED') return undefined;
+      throw error;
+    });
+  };
+  const listed = names.length > limits.singlyMax ? await read(names) : undefined;
+  if (listed !== undefined) return listed;
+  const entries = new Map<string, ConfigEntry>();
+  for (let first = 0; first < names.length; first += limits.singlyMax) {
+    const found = await Promise.all(names.slice(first, first + limits.singlyMax).map((name) => read([name])));
+    for (const [key, entry] of found.flatMap((each) => [...(each ?? [])])) entries.set(key, entry);
   }
+  return entries;
 }
 
 /** Reads the current entries of these keys. */

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { planSteps, writeKeys } from '../../../src/cli/config/config-import.ts';
 import { startRelease } from '../../../src/cli/config/config-release-command.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 
 const value = Buffer.from('imported');
@@ -52,6 +53,20 @@ it('imports the release of a secret key as a secret, unless the file says otherw
   ]);
   const secrets = steps.filter(({ after }) => after.secret).map(({ after }) => after.put);
   expect(secrets).toEqual(['stored/.next', 'new/.next', 'new']);
+});
+
+it.each([1, 100])('imports a release as a secret beside %i whose keys the user may not read', async (count) => {
+  await client.config.put('web/token', 'old', { secret: true });
+  const denied = new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right to read');
+  const [get, list] = [client.config.get.bind(client.config), client.config.list.bind(client.config)];
+  vi.spyOn(client.config, 'get').mockImplementation((key, options) =>
+    /^web\/\d+$/.test(key) ? Promise.reject(denied) : get(key, options),
+  );
+  // The first list is that of the releases themselves.
+  vi.spyOn(client.config, 'list').mockImplementationOnce(list).mockRejectedValue(denied);
+  const keys = [...Array(count).keys(), 'token'].map((name) => ({ key: `web/${name}/.next`, value }));
+  const steps = await planSteps(client, 'default', keys);
+  expect(steps.filter(({ after }) => after.secret).map(({ after }) => after.put)).toEqual(['web/token/.next']);
 });
 
 it('hides a release whose key became secret between the read and the write', async () => {

@@ -200,7 +200,7 @@ interface ReleaseChange {
   readonly key: string;
   readonly present: ConfigJson | undefined;
   readonly next: ConfigJson | undefined;
-  readonly reason: string;
+  readonly reason: string | undefined;
 }
 
 /** Applies operations if the key and its release are as the form showed them: either may have become secret since. */
