@@ -17,7 +17,7 @@ const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port:
 
 beforeAll(async () => {
   dev = await startDev();
-  client = new RollcallClient({ servers: dev.address, callTimeoutMs: 60_000 });
+  client = new RollcallClient({ servers: dev.address });
 });
 afterAll(() => {
   client.close();

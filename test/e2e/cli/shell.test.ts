@@ -11,7 +11,7 @@ import { devDocument, RollcallProcess, Scratch } from '../../kit/support/cli/rol
 
 const scratch = new Scratch();
 const address = inject('members');
-const client = new RollcallClient({ servers: address.split(','), callTimeoutMs: 60_000 });
+const client = new RollcallClient({ servers: address.split(',') });
 const environment = { ...process.env, ROLLCALL_SERVER: address, ROLLCALL: `"${process.execPath}" "${launcher}"` };
 const started: RollcallProcess[] = [];
 

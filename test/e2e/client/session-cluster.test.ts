@@ -45,7 +45,7 @@ afterAll(async () => {
 });
 
 function client(options: Partial<ClientOptions> = {}): RollcallClient {
-  const made = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000, ...options });
+  const made = new RollcallClient({ servers: cluster.clientAddresses, ...options });
   clients.push(made);
   return made;
 }
