@@ -133,6 +133,10 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
     expect((await checkFile(Buffer.from(text), 'member.yaml', surroundings)).problems).toEqual([]);
   });
 
+  it("does not make Helm copy the Jobs' logs, which crashes Flux's controller", () => {
+    expect(JSON.stringify(render(everything))).not.toContain('hook-output-log-policy');
+  });
+
   it('skips removed ids', () => {
     const { members } = planIn(render({ members: 5, removedMembers: ['a', 'd'] }));
     expect(members.map(({ id }) => id).join('')).toBe('bcefg');

@@ -3,6 +3,8 @@
 
 Argo CD runs post-upgrade hooks only once all pods are ready, so an upgrade could never repair a pod. It prefers its own
 annotation, which starts "rollout" together with the other objects.
+
+Do not let Helm print the log of a failed hook: that annotation crashes Flux's helm-controller.
 */ -}}
 {{- $values := .Values -}}
 {{- $name := include "rollcall.name" . -}}
@@ -60,7 +62,6 @@ metadata:
   {{- toYaml $metadata | nindent 2 }}
   annotations:
     {{- toYaml $hook | nindent 4 }}
-    helm.sh/hook-output-log-policy: hook-failed
     {{- if not $isCheck }}
     argocd.argoproj.io/hook: Sync
     argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
