@@ -17,6 +17,8 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 # Set this if the pods have IPv6 addresses.
 ipv6: false
+# For all objects and pods, and cert-manager's Secrets. No selector has them, so they may change. Claims have their own.
+commonLabels: {}
 
 # The number of voters: 1, 3 or 5. Their ids are a, b, c and so on.
 members: 3
@@ -35,6 +37,9 @@ storage:
   size: 10Gi
   # Empty: the default class.
   className: ""
+  # For new claims. Like size and class, they change only with new StatefulSets.
+  labels: {}
+  annotations: {}
 
 # The memory limit is the member's budget, and Kubernetes requests as much. A processor limit would delay heartbeats.
 resources:
@@ -53,6 +58,13 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
+# As in a pod. The mounts are those of Rollcall's container.
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []
+# The gateway has the same account.
+serviceAccountAnnotations: {}
 
 # For all pods. On OpenShift the three ids are left out, since it assigns its own.
 podSecurityContext:
@@ -62,6 +74,9 @@ podSecurityContext:
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
+# For the chart's own containers. Unless a key here says otherwise, they have a read-only root, no capabilities, and no
+# privilege escalation.
+containerSecurityContext: {}
 
 tls:
   # "cert-manager", or "secrets" that you create from the files of `rollcall init`.
@@ -71,6 +86,9 @@ tls:
     duration: 2160h
     # Each gets the identity cert:NAME, in the Secret FULLNAME-client-NAME.
     clients: [operator]
+    # Further names in the members' certificates, such as that of a load balancer. The web port accepts them too.
+    dnsNames: []
+    ipAddresses: []
     # Your own issuers, such as { name: members, kind: ClusterIssuer, caSecret: members-ca }. The key ca.crt of that
     # Secret has the CA with its chain. Empty: the chart creates a CA.
     memberIssuer: {}
@@ -82,7 +100,8 @@ auth:
   administrators: [cert:operator]
   # As auth.jwt of member.yaml.
   jwt: []
-  # Company login, which an issuer turns on. Also takes scopes, nameClaim, groupsClaim, parameters and hours.
+  # Company login, which an issuer turns on. Also accepts scopes, nameClaim, groupsClaim, requiredClaims, parameters
+  # and hours.
   oidc:
     issuer: ""
     clientId: ""
@@ -100,12 +119,21 @@ backup:
   keep: 28
   size: 10Gi
   className: ""
+  labels: {}
+  annotations: {}
   # A claim with ReadWriteMany that all voters share instead.
   existingClaim: ""
 
+# For clients: the ports 7400 and 7403, and 53 with config.listen.dns.
 service:
   type: ClusterIP
   annotations: {}
+  # Who may call a LoadBalancer, such as [10.0.0.0/8]. Empty: everybody.
+  loadBalancerSourceRanges: []
+  # With "Local", members and networkPolicy.from see the address of a caller from outside. Empty: "Cluster".
+  externalTrafficPolicy: ""
+  # Such as { clients: 30740, https: 30743 }. Kubernetes chooses the others.
+  nodePorts: {}
 
 # For the web UI and the HTTP API.
 ingress:
@@ -141,6 +169,10 @@ gateway:
   service:
     type: ClusterIP
     annotations: {}
+    loadBalancerSourceRanges: []
+    externalTrafficPolicy: ""
+    # Such as { calls: 30744 }.
+    nodePorts: {}
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 512Mi }
@@ -152,6 +184,10 @@ gateway:
   tolerations: []
   affinity: {}
   priorityClassName: ""
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+  initContainers: []
 
 sync:
   enabled: false
@@ -160,6 +196,7 @@ sync:
   registries: {}
   # Set this for one upgrade after a restore: `rollcall sync --take-over`.
   takeOver: false
+  serviceAccountAnnotations: {}
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 512Mi }
@@ -171,6 +208,10 @@ sync:
   tolerations: []
   affinity: {}
   priorityClassName: ""
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+  initContainers: []
 
 # The hooks that check an upgrade and replace the pods.
 jobs:

@@ -26,7 +26,7 @@ interface Pod {
 interface Rendered {
   readonly kind: string;
   readonly metadata: Metadata;
-  readonly spec?: { readonly template?: Pod };
+  readonly spec?: { readonly template?: Pod; readonly secretTemplate?: Metadata; readonly [field: string]: unknown };
 }
 
 const chart = join(root, 'cluster-configs/helm/rollcall');
@@ -137,6 +137,116 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
     expect(JSON.stringify(render(everything))).not.toContain('hook-output-log-policy');
   });
 
+  it('puts common labels on all objects and pods, but in no field that cannot change', () => {
+    const values = { ...everything, backup: { enabled: true } };
+    const commonLabels = { team: 'platform', release: 7 };
+    const own = { podLabels: { release: 'own' }, prometheus: { enabled: true, labels: { release: 'own' } } };
+    const objects = render({ ...values, commonLabels, ...own });
+    const pods = objects.flatMap(({ spec }) => spec?.template ?? []);
+    const secrets = objects.filter(({ kind }) => kind === 'Certificate').map(({ spec }) => spec?.secretTemplate);
+    for (const each of [...[...objects, ...pods].map(({ metadata }) => metadata), ...secrets]) {
+      expect(each?.labels).toMatchObject({ team: 'platform', release: expect.stringMatching(/^(?:7|own)$/) as string });
+    }
+    for (const { metadata } of [podOf(named(objects, 'StatefulSet', '-a')), named(objects, 'PodMonitor', 'sync')]) {
+      expect(metadata.labels['release']).toBe('own');
+    }
+    const fixed = (all: readonly Rendered[]): unknown[] =>
+      all.map(({ spec }) => [spec?.['selector'], spec?.['podSelector'], spec?.['volumeClaimTemplates']]);
+    expect([fixed(objects), planIn(objects)]).toEqual([fixed(render(values)), planIn(render(values))]);
+  });
+
+  it('adds volumes and containers to the pods of one part', () => {
+    const extrasOf = (name: string) => ({
+      extraVolumes: [{ name, emptyDir: {} }],
+      extraVolumeMounts: [{ name, mountPath: '/extra' }],
+      extraContainers: [{ name, image: 'beside', volumeMounts: [{ name: 'tls', mountPath: '/tls' }] }],
+      initContainers: [{ name: `${name}-init`, image: 'before' }],
+    });
+    const [gateway, sync] = [
+      { ...everything.gateway, ...extrasOf('g') },
+      { ...everything.sync, ...extrasOf('s') },
+    ];
+    const objects = render({ ...everything, ...extrasOf('m'), gateway, sync });
+    for (const [kind, ending, name] of [
+      ['StatefulSet', '-a', 'm'],
+      ['StatefulSet', '-r1', 'm'],
+      ['Deployment', 'gateway', 'g'],
+      ['Deployment', 'sync', 's'],
+    ] as const) {
+      const { extraContainers, extraVolumeMounts, extraVolumes, initContainers } = extrasOf(name);
+      expect(podOf(named(objects, kind, ending)).spec).toMatchObject({
+        containers: [{ volumeMounts: expect.arrayContaining(extraVolumeMounts) as unknown }, ...extraContainers],
+        volumes: expect.arrayContaining(extraVolumes) as unknown,
+        initContainers,
+      });
+    }
+    expect(JSON.stringify(objects.filter(({ kind }) => kind === 'Job'))).not.toMatch(/beside|"before"|\/extra/);
+  });
+
+  it('opens the client port as helm.md says', () => {
+    const objects = render(parse(block('loadBalancerSourceRanges')) as object);
+    const name = 'registry.example.com';
+    expect(named(objects, 'Service', 'rollcall').spec).toMatchObject({
+      type: 'LoadBalancer',
+      loadBalancerSourceRanges: ['10.0.0.0/8'],
+    });
+    expect(named(objects, 'Certificate', '-c').spec).toMatchObject({
+      dnsNames: expect.arrayContaining(['localhost', name]) as unknown,
+    });
+    expect(configOf(objects, 'c').listen.webNames).toContain(name);
+  });
+
+  it('passes on node ports, addresses, annotations and the security context', () => {
+    const annotations = { 'example.com/a': 'b' };
+    const objects = render({
+      service: { type: 'NodePort', nodePorts: { https: 30_743 }, externalTrafficPolicy: 'Local' },
+      tls: { certManager: { dnsNames: ['*.example.com'], ipAddresses: ['10.0.0.1', 'fd00::1'] } },
+      storage: { annotations },
+      serviceAccountAnnotations: annotations,
+      containerSecurityContext: { readOnlyRootFilesystem: false, capabilities: { add: ['NET_BIND_SERVICE'] } },
+    });
+    expect(named(objects, 'Service', 'rollcall').spec).toMatchObject({
+      externalTrafficPolicy: 'Local',
+      ports: [{ port: 7400 }, { port: 7403, nodePort: 30_743 }],
+    });
+    expect(named(objects, 'Certificate', '-a').spec).toMatchObject({
+      ipAddresses: ['127.0.0.1', '::1', '10.0.0.1', 'fd00::1'],
+    });
+    expect(configOf(objects, 'a').warnings).toEqual([]);
+    expect(named(objects, 'ServiceAccount', 'rollcall').metadata.annotations).toEqual(annotations);
+    const capabilities = { add: ['NET_BIND_SERVICE'], drop: ['ALL'] };
+    const securityContext = { readOnlyRootFilesystem: false, allowPrivilegeEscalation: false, capabilities };
+    expect(named(objects, 'StatefulSet', '-a').spec).toMatchObject({
+      volumeClaimTemplates: [{ metadata: { annotations } }],
+      template: { spec: { containers: [{ securityContext }] } },
+    });
+    // The check compares this text with that of the existing StatefulSets.
+    expect([planIn(render({})).volumes, planIn(objects).volumes]).toEqual([
+      'data 10Gi',
+      'data 10Gi with annotations {"example.com/a":"b"}',
+    ]);
+  });
+
+  it("gives OpenShift's router an Ingress that it can serve, and other controllers their host", () => {
+    const ingressOf = (more: object, ...flags: readonly string[]): Rendered =>
+      named(render({ ingress: { enabled: true, host: 'a.test', ...more } }, 'rollcall', ...flags), 'Ingress', '');
+    const openShift = ['--api-versions', 'route.openshift.io/v1'];
+    const { metadata, spec } = ingressOf({}, ...openShift);
+    expect(spec?.['tls']).toEqual([{}]);
+    expect(metadata.annotations).toMatchObject({
+      'route.openshift.io/termination': 'reencrypt',
+      'route.openshift.io/destination-ca-certificate-secret': 'rollcall-members-ca',
+    });
+    const annotations = { 'route.openshift.io/termination': 'passthrough' };
+    expect(ingressOf({ annotations, tlsSecret: 's' }, ...openShift)).toMatchObject({
+      metadata: { annotations },
+      spec: { tls: [{ hosts: ['a.test'], secretName: 's' }] },
+    });
+    for (const other of [ingressOf({}), ingressOf({ className: 'nginx' }, ...openShift)]) {
+      expect(other.spec?.['tls']).toEqual([{ hosts: ['a.test'] }]);
+    }
+  });
+
   it('skips removed ids', () => {
     const { members } = planIn(render({ members: 5, removedMembers: ['a', 'd'] }));
     expect(members.map(({ id }) => id).join('')).toBe('bcefg');
@@ -199,6 +309,17 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
     [{ config: { tls: { minVersion: 1.3 } } }, /config.tls.minVersion is invalid/],
     [{ podLabels: { 'app.kubernetes.io/name': 'x' } }, /which the chart sets/],
     [{ auth: { oidc: { nameClaim: 'oid' } } }, /issuer is required/],
+    [{ commonLabels: { 'app.kubernetes.io/instance': 'x' } }, /commonLabels has .* which the chart sets/],
+    [{ extraVolumes: [{ name: 'data', emptyDir: {} }] }, /extraVolumes has data/],
+    [{ extraVolumeMounts: [{ name: 'x', mountPath: '/x' }] }, /mounts x, which is no volume/],
+    [{ sync: { initContainers: [{ name: 'sync', image: 'x' }] } }, /sync.initContainers has sync/],
+    [{ service: { loadBalancerSourceRanges: ['10.0.0.0/8'] } }, /set service.type to LoadBalancer/],
+    [{ service: { nodePorts: { clients: 30_740 } } }, /service.nodePorts has no effect/],
+    [{ service: { type: 'NodePort', nodePorts: { web: 30_740 } } }, /nodePorts has web, .* clients, https/],
+    [{ backup: { labels: { a: 'b' } } }, /have no effect/],
+    [{ tls: { certManager: { dnsNames: ['10.0.0.1'] } } }, /dnsNames/],
+    [{ tls: { certManager: { ipAddresses: ['a.test'] } } }, /ipAddresses/],
+    [{ tls: { source: 'secrets', certManager: { dnsNames: ['a.test'] } } }, /tls.certManager has no effect/],
     [{ storage: { size: '10GB' } }, /storage.size/],
     [{ auth: { oidc: { clientSecret: 'x' } } }, /clientSecret/],
     [{ auth: { oidc: { issuer: 'https://login.example.com', clientId: 'x' } } }, /existingSecret is required/],

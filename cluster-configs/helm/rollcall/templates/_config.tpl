@@ -33,6 +33,7 @@
 {{- $names := concat (include "rollcall.serviceNames" $root | fromJsonArray) (default list $listen.webNames) -}}
 {{- $names = append $names (printf "%s.%s" $member.host $values.clusterDomain) -}}
 {{- if $values.ingress.enabled }}{{ $names = append $names $values.ingress.host }}{{ end -}}
+{{- range $values.tls.certManager.dnsNames }}{{ if not (hasPrefix "*" .) }}{{ $names = append $names . }}{{ end }}{{ end -}}
 {{- $_ := set $listen "webNames" (uniq $names) -}}
 {{- $_ := set $config "listen" $listen -}}
 
@@ -113,10 +114,16 @@
 
 {{/* Changes whenever the claim templates do. Those of read replicas have no backups, but change with the others. */}}
 {{- define "rollcall.volumes" -}}
-data {{ .Values.storage.size }}{{ with .Values.storage.className }} {{ . }}{{ end }}
+data {{ include "rollcall.claim" .Values.storage }}
 {{- if and .Values.backup.enabled (not .Values.backup.existingClaim) -}}
-, backups {{ .Values.backup.size }}{{ with .Values.backup.className }} {{ . }}{{ end }}
+, backups {{ include "rollcall.claim" .Values.backup }}
 {{- end -}}
+{{- end }}
+
+{{- define "rollcall.claim" -}}
+{{ .size }}{{ with .className }} {{ . }}{{ end }}
+{{- with include "rollcall.strings" .labels }} with labels {{ fromYaml . | toJson }}{{ end }}
+{{- with include "rollcall.strings" .annotations }} with annotations {{ fromYaml . | toJson }}{{ end }}
 {{- end }}
 
 {{/* For `rollcall cluster reconcile`. It selects by its own label, since Argo CD may overwrite that of the instance. */}}

@@ -61,14 +61,22 @@ app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- end }}
 
-{{/* Takes the root, what follows the full name, and a component. Ends within `labels`. */}}
+{{/* The common labels. Takes the root, and labels that are added to them or replace them. */}}
+{{- define "rollcall.labels" -}}
+{{- $labels := deepCopy (default dict (first .).Values.commonLabels) -}}
+{{- range $key, $value := last . }}{{ $_ := set $labels $key $value }}{{ end -}}
+{{- include "rollcall.strings" $labels -}}
+{{- end }}
+
+{{/* Takes the root, what follows the full name, a component, and perhaps further labels. Ends within `labels`. */}}
 {{- define "rollcall.metadata" -}}
 {{- $root := first . -}}
 name: {{ include "rollcall.name" $root }}{{ with index . 1 }}-{{ . }}{{ end }}
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
-  {{- include "rollcall.selector" (list $root (last .)) | nindent 2 }}
+  {{- include "rollcall.selector" (list $root (index . 2)) | nindent 2 }}
   app.kubernetes.io/managed-by: {{ $root.Release.Service }}
+  {{- include "rollcall.labels" (list $root (first (append (slice . 3) dict))) | indent 2 }}
 {{- end }}
 
 {{/* A map whose values Kubernetes wants as strings, although --set makes numbers and booleans of some. */}}
@@ -77,5 +85,36 @@ labels:
 {{- if not (kindIs "invalid" $value) }}
 {{ quote $key }}: {{ ternary $value (toJson $value) (kindIs "string" $value) | toJson }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The `annotations` of an object's metadata, if there are any. */}}
+{{- define "rollcall.annotations" -}}
+{{- with include "rollcall.strings" . }}
+annotations: {{- indent 2 . }}
+{{- end }}
+{{- end }}
+
+{{/* The part of a Service's spec that its values decide. Takes those values, and the ports. */}}
+{{- define "rollcall.service" -}}
+{{- $service := first . -}}
+{{- $nodePorts := deepCopy (default dict $service.nodePorts) -}}
+{{- $names := list -}}
+type: {{ $service.type }}
+{{- with $service.loadBalancerSourceRanges }}
+loadBalancerSourceRanges: {{ toJson . }}
+{{- end }}
+{{- with $service.externalTrafficPolicy }}
+externalTrafficPolicy: {{ . }}
+{{- end }}
+ports:
+  {{- range $port := rest . }}
+  {{- with get $nodePorts .name }}{{ $_ := set $port "nodePort" . }}{{ end }}
+  {{- $_ := unset $nodePorts .name }}
+  {{- $names = append $names .name }}
+  - {{ toJson . }}
+  {{- end }}
+{{- range $name, $_ := $nodePorts }}
+  {{- fail (printf "nodePorts has %s, but the ports of that Service are %s" $name (join ", " $names)) }}
 {{- end }}
 {{- end }}

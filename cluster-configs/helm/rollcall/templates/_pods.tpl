@@ -10,10 +10,13 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 
 {{- define "rollcall.confined" -}}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+{{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+{{- range $key, $value := .Values.containerSecurityContext -}}
+  {{- /* Adding one capability must not bring back all others. */ -}}
+  {{- if eq $key "capabilities" }}{{ $value = merge (deepCopy $value) $security.capabilities }}{{ end -}}
+  {{- $_ := set $security $key $value -}}
+{{- end -}}
+securityContext: {{ toJson $security }}
 {{- end }}
 
 {{/* The keys that all pods share. Takes the root, and the values of the component. */}}
@@ -45,6 +48,9 @@ affinity: {{ toJson . }}
 {{- with $own.priorityClassName }}
 priorityClassName: {{ quote . }}
 {{- end }}
+{{- with $own.initContainers }}
+initContainers: {{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{/*
@@ -61,15 +67,32 @@ configuration that has worked, and each change makes a new revision. Takes the n
       {{- end }}
 {{- end }}
 
-{{- define "rollcall.secretVolumes" -}}
-{{- range $index, $name := . }}
-- { name: secret-{{ $index }}, secret: { secretName: {{ quote $name }} } }
+{{/* Continues a list. */}}
+{{- define "rollcall.items" -}}
+{{- range . }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{- define "rollcall.secretMounts" -}}
-{{- range $index, $name := . }}
+{{/* These two take the values of a component. */}}
+{{- define "rollcall.extraVolumes" -}}
+{{- range $index, $name := .secrets }}
+- { name: secret-{{ $index }}, secret: { secretName: {{ quote $name }} } }
+{{- end }}
+{{- include "rollcall.items" .extraVolumes }}
+{{- end }}
+
+{{- define "rollcall.extraMounts" -}}
+{{- range $index, $name := .secrets }}
 - { name: secret-{{ $index }}, mountPath: /etc/secrets/{{ $name }}, readOnly: true }
+{{- end }}
+{{- include "rollcall.items" .extraVolumeMounts }}
+{{- end }}
+
+{{- define "rollcall.secretTemplate" -}}
+{{- with include "rollcall.strings" .Values.commonLabels }}
+secretTemplate:
+  labels: {{- indent 4 . }}
 {{- end }}
 {{- end }}
 

@@ -20,6 +20,7 @@ kind: Certificate
 metadata: {{- include "rollcall.metadata" (list $ (printf "%ss-ca" $kind) "") | nindent 2 }}
 spec:
   secretName: {{ $name }}-{{ $kind }}s-ca
+  {{- include "rollcall.secretTemplate" $ | indent 2 }}
   isCA: true
   commonName: {{ $name }} {{ $kind }}s
   duration: 87600h
@@ -41,11 +42,12 @@ kind: Certificate
 metadata: {{- include "rollcall.metadata" (list $ .id "member") | nindent 2 }}
 spec:
   secretName: {{ .name }}
+  {{- include "rollcall.secretTemplate" $ | indent 2 }}
   commonName: {{ quote .id }}
   uris: ["rollcall://member/{{ .id }}"]
   {{- $own := list .host (printf "%s.%s" .host $.Values.clusterDomain) "localhost" }}
-  dnsNames: {{ concat $own (include "rollcall.serviceNames" $ | fromJsonArray) | toJson }}
-  ipAddresses: [127.0.0.1, "::1"]
+  dnsNames: {{ concat $own (include "rollcall.serviceNames" $ | fromJsonArray) (default list $values.dnsNames) | uniq | toJson }}
+  ipAddresses: {{ concat (list "127.0.0.1" "::1") (default list $values.ipAddresses) | uniq | toJson }}
   usages: [digital signature, server auth, client auth]
   duration: {{ $values.duration }}
   privateKey: { algorithm: ECDSA, size: 256, encoding: PKCS8, rotationPolicy: Always }
@@ -62,6 +64,7 @@ kind: Certificate
 metadata: {{- include "rollcall.metadata" (list $ (printf "client-%s" .) "") | nindent 2 }}
 spec:
   secretName: {{ $name }}-client-{{ . }}
+  {{- include "rollcall.secretTemplate" $ | indent 2 }}
   commonName: {{ quote . }}
   uris: ["rollcall://client/{{ . }}"]
   usages: [digital signature, client auth]

@@ -41,10 +41,61 @@
     {{- fail (printf "config.tls.%s is invalid: the only key here is anonymousClients, with true or false" $key) -}}
   {{- end -}}
 {{- end -}}
-{{- range $path, $labels := dict "" $values.podLabels "gateway." $values.gateway.podLabels "sync." $values.sync.podLabels "jobs." $values.jobs.podLabels -}}
+{{- range $path, $labels := dict
+  "commonLabels" $values.commonLabels
+  "storage.labels" $values.storage.labels
+  "backup.labels" $values.backup.labels
+  "podLabels" $values.podLabels
+  "gateway.podLabels" $values.gateway.podLabels
+  "sync.podLabels" $values.sync.podLabels
+  "jobs.podLabels" $values.jobs.podLabels -}}
   {{- range $label, $_ := default dict $labels -}}
     {{- if regexMatch "^(rollcall/|app.kubernetes.io/(name|instance|component)$)" $label -}}
-      {{- fail (printf "%spodLabels has %s, which the chart sets: remove it" $path $label) -}}
+      {{- fail (printf "%s has %s, which the chart sets: remove it" $path $label) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- if hasKey (default dict $values.commonLabels) "app.kubernetes.io/managed-by" -}}
+  {{- fail "commonLabels has app.kubernetes.io/managed-by, which Helm sets: remove it" -}}
+{{- end -}}
+
+{{- /* Kubernetes notices some of these only after the rollout has deleted a pod, and a claim silently replaces a volume. */ -}}
+{{- range $path, $part := dict
+  "" (list $values "member" "data" "config" "tls" "kubernetes"
+    (ternary "backups" "" $values.backup.enabled) (ternary "" "oidc" (empty $values.auth.oidc.issuer)))
+  "gateway." (list $values.gateway "gateway" "config" "tls" "cache")
+  "sync." (list $values.sync "sync" "config" "tls") -}}
+  {{- $own := first $part -}}
+  {{- $containers := list (index $part 1) -}}
+  {{- $volumes := compact (slice $part 2) -}}
+  {{- range $index, $_ := $own.secrets }}{{ $volumes = append $volumes (printf "secret-%d" $index) }}{{ end -}}
+  {{- range $own.extraVolumes -}}
+    {{- if has .name $volumes }}{{ fail (printf "%sextraVolumes has %s, a name that the pod has already: choose another" $path .name) }}{{ end -}}
+    {{- $volumes = append $volumes .name -}}
+  {{- end -}}
+  {{- $mounts := dict "extraVolumeMounts" (default list $own.extraVolumeMounts) -}}
+  {{- range $key := list "initContainers" "extraContainers" -}}
+    {{- range index $own $key -}}
+      {{- if has .name $containers }}{{ fail (printf "%s%s has %s, a name that the pod has already: choose another" $path $key .name) }}{{ end -}}
+      {{- $containers = append $containers .name -}}
+      {{- $_ := set $mounts (printf "%s.%s" $key .name) (default list .volumeMounts) -}}
+    {{- end -}}
+  {{- end -}}
+  {{- range $key, $list := $mounts -}}
+    {{- range $list -}}
+      {{- if not (has .name $volumes) }}{{ fail (printf "%s%s mounts %v, which is no volume: add it to %sextraVolumes" $path $key .name $path) }}{{ end -}}
+      {{- if and (not $path) (eq .name "backups") $values.readReplicas }}{{ fail (printf "%s mounts backups, which read replicas lack: use a backup.existingClaim, and add it to extraVolumes" $key) }}{{ end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{- range $path, $service := dict "service" $values.service "gateway.service" $values.gateway.service -}}
+  {{- if and .loadBalancerSourceRanges (ne .type "LoadBalancer") -}}
+    {{- fail (printf "%s.loadBalancerSourceRanges has no effect: set %s.type to LoadBalancer" $path $path) -}}
+  {{- end -}}
+  {{- range $key := list "nodePorts" "externalTrafficPolicy" -}}
+    {{- if and (get $service $key) (eq $service.type "ClusterIP") -}}
+      {{- fail (printf "%s.%s has no effect: set %s.type to NodePort or LoadBalancer" $path $key $path) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
@@ -72,6 +123,9 @@
 {{- if and $values.backup.existingClaim (not $values.backup.enabled) -}}
   {{- fail "backup.existingClaim has no effect: set backup.enabled too" -}}
 {{- end -}}
+{{- if and (or $values.backup.labels $values.backup.annotations) (or $values.backup.existingClaim (not $values.backup.enabled)) -}}
+  {{- fail "backup.labels and backup.annotations have no effect: they need backup.enabled, without an existingClaim" -}}
+{{- end -}}
 
 {{- with $values.auth.oidc -}}
   {{- if or (compact (values (omit . "keyKey"))) (ne (default "key" .keyKey) "key") -}}
@@ -82,7 +136,7 @@
 {{- end -}}
 
 {{- with $values.tls.certManager -}}
-  {{- if and (ne $values.tls.source "cert-manager") (or .memberIssuer .clientIssuer (without (default list .clients) "operator")) -}}
+  {{- if and (ne $values.tls.source "cert-manager") (or .memberIssuer .clientIssuer .dnsNames .ipAddresses (without (default list .clients) "operator")) -}}
     {{- fail "tls.certManager has no effect: remove it, or set tls.source to cert-manager" -}}
   {{- end -}}
   {{- if and .memberIssuer .clientIssuer (eq (toJson (omit .memberIssuer "caSecret")) (toJson (omit .clientIssuer "caSecret"))) -}}

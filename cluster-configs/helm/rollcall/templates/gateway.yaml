@@ -13,7 +13,7 @@ spec:
     metadata:
       labels:
         {{- include "rollcall.selector" (list . "gateway") | nindent 8 }}
-        {{- include "rollcall.strings" $values.podLabels | indent 8 }}
+        {{- include "rollcall.labels" (list $ $values.podLabels) | indent 8 }}
       annotations:
         rollcall/gateway.yaml: |
           {{- include "rollcall.gatewayConfig" . | nindent 10 }}
@@ -44,25 +44,22 @@ spec:
             - { name: config, mountPath: /etc/rollcall, readOnly: true }
             - { name: tls, mountPath: /run/secrets/rollcall, readOnly: true }
             - { name: cache, mountPath: /var/lib/rollcall }
-            {{- include "rollcall.secretMounts" $values.secrets | indent 12 }}
+            {{- include "rollcall.extraMounts" $values | indent 12 }}
+        {{- include "rollcall.items" $values.extraContainers | indent 8 }}
       volumes:
         {{- include "rollcall.configVolume" (list "gateway.yaml") | nindent 8 }}
         {{- include "rollcall.clientTls" (list . "gateway" false) | nindent 8 }}
         - { name: cache, emptyDir: {} }
-        {{- include "rollcall.secretVolumes" $values.secrets | indent 8 }}
+        {{- include "rollcall.extraVolumes" $values | indent 8 }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   {{- include "rollcall.metadata" (list . "gateway" "gateway") | nindent 2 }}
-  {{- with $values.service.annotations }}
-  annotations: {{- include "rollcall.strings" . | indent 4 }}
-  {{- end }}
+  {{- include "rollcall.annotations" $values.service.annotations | indent 2 }}
 spec:
-  type: {{ $values.service.type }}
   selector: {{- include "rollcall.selector" (list . "gateway") | nindent 4 }}
-  ports:
-    - { name: calls, port: 7404, targetPort: calls }
+  {{- include "rollcall.service" (list $values.service (dict "name" "calls" "port" 7404 "targetPort" "calls")) | nindent 2 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -79,7 +79,7 @@ spec:
     metadata:
       labels:
         {{- include "rollcall.selector" (list $ $job) | nindent 8 }}
-        {{- include "rollcall.strings" $values.jobs.podLabels | indent 8 }}
+        {{- include "rollcall.labels" (list $ $values.jobs.podLabels) | indent 8 }}
       annotations:
         kubectl.kubernetes.io/default-container: members
         {{- include "rollcall.strings" $values.jobs.podAnnotations | indent 8 }}

@@ -39,13 +39,13 @@ spec:
         rollcall/member: {{ quote .id }}
         rollcall/cluster: {{ $name }}
         rollcall/role: {{ ternary "voter" "read-replica" .isVoter }}
-        {{- include "rollcall.strings" $values.podLabels | indent 8 }}
+        {{- include "rollcall.labels" (list $ $values.podLabels) | indent 8 }}
       annotations:
         rollcall/member.yaml: |
           {{- include "rollcall.memberConfig" (list $ .) | nindent 10 }}
         {{- include "rollcall.strings" $values.podAnnotations | indent 8 }}
     spec:
-      {{- include "rollcall.pod" (list $ (merge $placement (pick $values "tolerations" "priorityClassName"))) | nindent 6 }}
+      {{- include "rollcall.pod" (list $ (merge $placement (pick $values "tolerations" "priorityClassName" "initContainers"))) | nindent 6 }}
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ add 25 (div (int (dig "stopGraceMs" 5000 $values.config)) 1000) }}
@@ -71,9 +71,7 @@ spec:
             - { name: ROLLCALL_CA, value: /run/secrets/rollcall/members-ca.crt }
             - { name: ROLLCALL_CERTIFICATE, value: /run/secrets/rollcall/member.crt }
             - { name: ROLLCALL_KEY, value: /run/secrets/rollcall/member.key }
-            {{- range $values.env }}
-            - {{ toJson . }}
-            {{- end }}
+            {{- include "rollcall.items" $values.env | indent 12 }}
           resources: {{ toJson $values.resources }}
           # A member responds once it has read its data: up to 10 minutes.
           startupProbe:
@@ -103,7 +101,8 @@ spec:
             {{- if $values.auth.oidc.issuer }}
             - { name: oidc, mountPath: /run/secrets/oidc, readOnly: true }
             {{- end }}
-            {{- include "rollcall.secretMounts" $values.secrets | indent 12 }}
+            {{- include "rollcall.extraMounts" $values | indent 12 }}
+        {{- include "rollcall.items" $values.extraContainers | indent 8 }}
       volumes:
         {{- include "rollcall.configVolume" (list "member.yaml") | nindent 8 }}
         {{- include "rollcall.memberTls" (list $ .) | nindent 8 }}
@@ -119,7 +118,7 @@ spec:
         {{- if $values.auth.oidc.issuer }}
         - { name: oidc, secret: { secretName: {{ quote $values.auth.oidc.existingSecret }} } }
         {{- end }}
-        {{- include "rollcall.secretVolumes" $values.secrets | indent 8 }}
+        {{- include "rollcall.extraVolumes" $values | indent 8 }}
   volumeClaimTemplates:
     {{- $claims := dict "data" $values.storage }}
     {{- if and $hasBackups (not $values.backup.existingClaim) }}{{ $_ := set $claims "backups" $values.backup }}{{ end }}
@@ -128,7 +127,10 @@ spec:
       kind: PersistentVolumeClaim
       metadata:
         name: {{ $volume }}
-        labels: { rollcall/volume: {{ $volume }} }
+        labels:
+          rollcall/volume: {{ $volume }}
+          {{- include "rollcall.strings" $claim.labels | indent 10 }}
+        {{- include "rollcall.annotations" $claim.annotations | indent 8 }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $claim.className }}
@@ -142,7 +144,9 @@ spec:
 # It has no permissions.
 apiVersion: v1
 kind: ServiceAccount
-metadata: {{- include "rollcall.metadata" (list . "" "member") | nindent 2 }}
+metadata:
+  {{- include "rollcall.metadata" (list . "" "member") | nindent 2 }}
+  {{- include "rollcall.annotations" $values.serviceAccountAnnotations | indent 2 }}
 automountServiceAccountToken: false
 {{- if gt (int $values.members) 1 }}
 ---

@@ -20,21 +20,19 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "rollcall.metadata" (list . "" "member") | nindent 2 }}
-  {{- with .Values.service.annotations }}
-  annotations: {{- include "rollcall.strings" . | indent 4 }}
-  {{- end }}
+  {{- include "rollcall.annotations" .Values.service.annotations | indent 2 }}
 spec:
-  type: {{ .Values.service.type }}
   selector:
     {{- include "rollcall.selector" (list . "member") | nindent 4 }}
     rollcall/role: voter
-  ports:
-    - { name: clients, port: 7400, targetPort: clients }
-    - { name: https, port: 7403, targetPort: web, appProtocol: https }
-    {{- with $dnsPort }}
-    - { name: dns, port: 53, targetPort: {{ . }}, protocol: UDP }
-    - { name: dns-tcp, port: 53, targetPort: {{ . }}, protocol: TCP }
-    {{- end }}
+  {{- $ports := list
+    (dict "name" "clients" "port" 7400 "targetPort" "clients")
+    (dict "name" "https" "port" 7403 "targetPort" "web" "appProtocol" "https") }}
+  {{- with $dnsPort }}
+    {{- $ports = append $ports (dict "name" "dns" "port" 53 "targetPort" (int .) "protocol" "UDP") }}
+    {{- $ports = append $ports (dict "name" "dns-tcp" "port" 53 "targetPort" (int .) "protocol" "TCP") }}
+  {{- end }}
+  {{- include "rollcall.service" (prepend $ports .Values.service) | nindent 2 }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -67,23 +65,34 @@ spec:
 {{- end }}
 {{- if .Values.ingress.enabled }}
 {{- with .Values.ingress }}
+{{- $isRoute := and ($.Capabilities.APIVersions.Has "route.openshift.io/v1") (regexMatch "^(openshift-|$)" (default "" .className)) }}
+{{- $annotations := deepCopy (default dict .annotations) }}
+{{- if $isRoute }}
+  {{- /* By default, OpenShift's router calls in plaintext. It reads the CA from tls.crt, which the chart's own has. */}}
+  {{- $annotations = merge $annotations (dict "route.openshift.io/termination" "reencrypt") }}
+  {{- if and (eq $.Values.tls.source "cert-manager") (not $.Values.tls.certManager.memberIssuer) }}
+    {{- $annotations = merge $annotations (dict "route.openshift.io/destination-ca-certificate-secret" (include "rollcall.caSecret" (list $ "member"))) }}
+  {{- end }}
+{{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   {{- include "rollcall.metadata" (list $ "" "member") | nindent 2 }}
-  {{- with .annotations }}
-  annotations: {{- include "rollcall.strings" . | indent 4 }}
-  {{- end }}
+  {{- include "rollcall.annotations" $annotations | indent 2 }}
 spec:
   {{- with .className }}
   ingressClassName: {{ quote . }}
   {{- end }}
   tls:
-    - hosts: [{{ quote .host }}]
-      {{- with .tlsSecret }}
-      secretName: {{ quote . }}
-      {{- end }}
+    {{- if .tlsSecret }}
+    - { hosts: [{{ quote .host }}], secretName: {{ quote .tlsSecret }} }
+    {{- else if $isRoute }}
+    # OpenShift creates no route for a host whose Secret is missing.
+    - {}
+    {{- else }}
+    - { hosts: [{{ quote .host }}] }
+    {{- end }}
   rules:
     - host: {{ quote .host }}
       http:

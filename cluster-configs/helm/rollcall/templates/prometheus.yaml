@@ -7,9 +7,7 @@
 {{- $file := ternary "tls" "client" $isManaged }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  {{- include "rollcall.metadata" (list . "" "member") | nindent 2 }}
-    {{- include "rollcall.strings" $values.labels | indent 4 }}
+metadata: {{- include "rollcall.metadata" (list . "" "member" $values.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "rollcall.selector" (list . "member") | nindent 6 }}
@@ -43,9 +41,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  {{- include "rollcall.metadata" (list $ . .) | nindent 2 }}
-    {{- include "rollcall.strings" $values.labels | indent 4 }}
+metadata: {{- include "rollcall.metadata" (list $ . . $values.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "rollcall.selector" (list $ .) | nindent 6 }}
@@ -60,9 +56,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  {{- include "rollcall.metadata" (list . "" "") | nindent 2 }}
-    {{- include "rollcall.strings" $values.labels | indent 4 }}
+metadata: {{- include "rollcall.metadata" (list . "" "" $values.labels) | nindent 2 }}
 spec: {{- .Files.Get "files/alerts.yaml" | replace "job=\"rollcall" (printf "job=\"%s" $name) | fromYaml | toYaml | nindent 2 }}
 {{- end }}
 {{- end }}

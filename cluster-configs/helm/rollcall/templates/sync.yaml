@@ -20,7 +20,7 @@ spec:
     metadata:
       labels:
         {{- include "rollcall.selector" (list . "sync") | nindent 8 }}
-        {{- include "rollcall.strings" $values.podLabels | indent 8 }}
+        {{- include "rollcall.labels" (list $ $values.podLabels) | indent 8 }}
       annotations:
         rollcall/sync.yaml: |
           {{- include "rollcall.syncConfig" . | nindent 10 }}
@@ -37,23 +37,24 @@ spec:
             - { name: metrics, containerPort: 7405 }
           env:
             {{- include "rollcall.clientEnv" . | nindent 12 }}
-            {{- range $values.env }}
-            - {{ toJson . }}
-            {{- end }}
+            {{- include "rollcall.items" $values.env | indent 12 }}
           resources: {{ toJson $values.resources }}
           {{- include "rollcall.clientProbes" . | nindent 10 }}
           volumeMounts:
             - { name: config, mountPath: /etc/rollcall, readOnly: true }
             - { name: tls, mountPath: /run/secrets/rollcall, readOnly: true }
-            {{- include "rollcall.secretMounts" $values.secrets | indent 12 }}
+            {{- include "rollcall.extraMounts" $values | indent 12 }}
+        {{- include "rollcall.items" $values.extraContainers | indent 8 }}
       volumes:
         {{- include "rollcall.configVolume" (list "sync.yaml") | nindent 8 }}
         {{- include "rollcall.clientTls" (list . "sync" false) | nindent 8 }}
-        {{- include "rollcall.secretVolumes" $values.secrets | indent 8 }}
+        {{- include "rollcall.extraVolumes" $values | indent 8 }}
 ---
 apiVersion: v1
 kind: ServiceAccount
-metadata: {{- include "rollcall.metadata" (list . "sync" "sync") | nindent 2 }}
+metadata:
+  {{- include "rollcall.metadata" (list . "sync" "sync") | nindent 2 }}
+  {{- include "rollcall.annotations" $values.serviceAccountAnnotations | indent 2 }}
 {{- range $scope, $exports := $scopes }}
 {{- /* Releases of other namespaces may have the same name. */}}
 {{- $metadata := include "rollcall.metadata" (list $ (printf "sync-%s" $.Release.Namespace) "sync") | fromYaml }}
