@@ -95,6 +95,13 @@ export function riskOf(
   return `these callers are not on the list: ${someOf(unlisted.map(({ name }) => callerText(name, next)))}; allow them`;
 }
 
+/** Why a TLS policy would make calls fail. @param certificate That of its callers; empty: none, or no policy. */
+export function tlsRiskOf(service: string, mode: CallerRule['mode'], certificate: string): string | undefined {
+  if (mode !== 'enforce' || certificate !== '') return undefined;
+  const why = `${service} would reject its xDS callers, which would present no certificate`;
+  return `${why}; name their client certificate, or set the mode report first`;
+}
+
 /**
  * What a relay's kept rule adds to one that has survived a restore. A relay is no administrator, so the result is
  * never weaker than the present rule. Undefined: nothing.

@@ -20,16 +20,26 @@ export function relayedInstances(view: ServiceView, { namespace, service }: Serv
   const { registered } = view.read(query).set;
   const known = found.get(registered);
   if (known !== undefined) return known;
+  const relayed = relayedOf(
+    registered,
+    ({ metadata = [] }, key) => metadata.flatMap((each) => (stringIn(each, 1) === key ? stringIn(each, 2) : []))[0],
+  );
+  found.set(registered, relayed);
+  return relayed;
+}
+
+/** @param valueOf Reads the metadata of an instance. */
+export function relayedOf<Instance extends { readonly id: string }>(
+  instances: Iterable<Instance>,
+  valueOf: (instance: Instance, key: string) => string | undefined,
+): Relayed {
   const relayed = { identities: new Map<string, string>(), withoutRelay: [] as string[], exposed: [] as string[] };
-  for (const { id, metadata = [] } of registered) {
-    const valueOf = (key: string): string | undefined =>
-      metadata.flatMap((each) => (stringIn(each, 1) === key ? stringIn(each, 2) : []))[0];
-    const state = valueOf(relayKey);
+  for (const instance of instances) {
+    const [{ id }, state] = [instance, valueOf(instance, relayKey)];
     if (state === undefined) relayed.withoutRelay.push(id);
-    else relayed.identities.set(id, valueOf(relayIdentityKey) ?? '');
+    else relayed.identities.set(id, valueOf(instance, relayIdentityKey) ?? '');
     if (state !== undefined && state !== ('loopback' satisfies RelayState)) relayed.exposed.push(id);
   }
-  found.set(registered, relayed);
   return relayed;
 }
 

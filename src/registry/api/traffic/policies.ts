@@ -27,6 +27,7 @@ import {
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { tlsRiskOf } from '../identity/caller-rules.ts';
 import { withGuard } from '../rollout/start-guard.ts';
 import type { Guards } from '../rollout/guards.ts';
 import { tableChange } from '../table-change.ts';
@@ -89,9 +90,8 @@ async function checkMayChangeTls(
   const rule = callerRuleOf(replica.state.table(policyTableName), name);
   if (rule === undefined) return;
   access.check('SetCallers', caller, () => [serviceTarget(name)]);
-  if (rule.mode !== 'enforce' || (policy.certificate !== '' && !isEmptyPolicy(policy))) return;
-  const why = `${name.service} would reject its xDS callers, which would present no certificate`;
-  throw new RollcallError('CALLS_AT_RISK', `${why}; name their client certificate, or set the mode report first`);
+  const risk = tlsRiskOf(name.service, rule.mode, isEmptyPolicy(policy) ? '' : policy.certificate);
+  if (risk !== undefined) throw new RollcallError('CALLS_AT_RISK', risk);
 }
 
 function featureOf({ guard, ifRevision, policy }: SetPolicyRequest): [field: string, feature: Feature] {
