@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Role, Rule, Verb } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { allRoles, wildcardWarnings } from '../../domain/security/role-rules.ts';
 import { enforcementTexts } from '../../format/enforcement-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { collecting, parsePair } from '../values.ts';
@@ -75,7 +76,7 @@ function addSet(role: Command, io: CliIo): void {
     .description(
       'Creates a role, or replaces all of it. VERB is read, register, identify, configure, operate or admin, or several ' +
         'separated by commas. SERVICE is a name, NAMESPACE/NAME, or a prefix followed by "*". Keys and locks ' +
-        'are key:NAMESPACE/KEY and lock:NAMESPACE/LOCK.',
+        'are key:NAMESPACE/KEY and lock:NAMESPACE/LOCK. read=role:* allows listing the roles.',
     )
     .option('--allow <verb=service>', 'what the role allows; may be repeated', collecting(parseRule))
     .option(
@@ -100,6 +101,7 @@ Examples:
       context.output.message(changed ? `role ${name} is set` : `role ${name} is unchanged`);
       for (const { key, lock } of value.rules) noteNamespace(key ?? lock, context);
       noteDefaultNamespace(value.rules, context);
+      for (const warning of wildcardWarnings(value.identities)) context.output.message(`warning: ${warning}`);
       if (value.rules.length === 0) context.output.message('warning: it allows nothing; add permissions with --allow');
       if (value.identities.length === 0) context.output.message('warning: nobody has it; name identities with --for');
     });
@@ -114,7 +116,9 @@ function noteNamespace(name: string | undefined, { namespace, output }: CliConte
 
 /** Released versions ignore --namespace here, so a rule cannot follow it. */
 function noteDefaultNamespace(rules: readonly Rule[], { namespace, output }: CliContext): void {
-  const plain = rules.map(({ service }) => service).find((name) => name && name !== '*' && !name.includes('/'));
+  const plain = rules
+    .map(({ service }) => service)
+    .find((name) => name && name !== '*' && name !== allRoles && !name.includes('/'));
   if (plain === undefined || namespace === 'default') return;
   output.message(
     `note: in a rule, ${plain} means default/${plain}; for namespace ${namespace} write ${namespace}/${plain}`,
@@ -147,7 +151,7 @@ function parseRule(text: string): Rule {
 
 /** `key:default/web/*`, `lock:default/job`, or services. */
 export function parseRecords(text: string): Omit<Rule, 'verbs'> {
-  const [, kind, name = ''] = /^(key|lock):(.*)$/.exec(text) ?? [];
+  const [, kind, name = ''] = /^(key|lock):(.*)$/s.exec(text) ?? [];
   if (kind === undefined) return { service: text };
   if (name === '') throw new InvalidArgumentError(`"${text}" names no ${kind}; write ${kind}:NAMESPACE/NAME.`);
   return kind === 'key' ? { key: name } : { lock: name };

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
 import type { RollcallClient } from '../../client/client.ts';
 import type { ConfigOperation } from '../../client/config/config-types.ts';
-import type { BatchInstance } from '../../client/types.ts';
+import type { BatchInstance, Role } from '../../client/types.ts';
 import type { ObjectKind, ObjectName } from '../../domain/applied.ts';
+import type { CallerRule } from '../../domain/security/caller-rule.ts';
 import type { Place } from './field.ts';
+import type { PolicyValue } from './policy-fields.ts';
 import { yamlOf } from './yaml-output.ts';
 
 /** The content of an object, in the files or in the cluster. */
@@ -53,6 +55,14 @@ export interface Comparison extends ObjectName<ObjectKind | 'enforcement'> {
   readonly present: Content | undefined;
   readonly wanted: Content | undefined;
   readonly isEqual: boolean;
+  /** The caller may not see all of the present content, whose digest is therefore unknown. */
+  readonly isPartial?: boolean;
+  /** The wanted value of a policy, as members would store it. */
+  readonly policy?: Omit<PolicyValue, 'callers'> & { readonly callers?: CallerRule | null };
+  /** The wanted value of a role. */
+  readonly role?: Role | undefined;
+  /** Its service has a rule for callers, which makes this a matter for the service's administrators. */
+  readonly needsAdmin?: boolean;
   readonly obstacle?: Obstacle | undefined;
   readonly phase: (typeof phases)[number];
   readonly operation: Operation;

@@ -4,6 +4,7 @@ import { unknownKeyHint } from '../../base/text/nearest-name.ts';
 import { type Path, readYaml, type YamlDocument } from '../../base/text/yaml-text.ts';
 import { checkNamespace } from '../../client/input-checks.ts';
 import { type ObjectKind, type ObjectName, objectText } from '../../domain/applied.ts';
+import { wildcardWarnings } from '../../domain/security/role-rules.ts';
 import { isGroup } from '../config/key-parts.ts';
 import type { CliIo } from '../context.ts';
 import { bytesOf } from '../input-file.ts';
@@ -38,6 +39,8 @@ interface Reading {
   readonly declarations: Declarations;
   readonly problems: FileProblem[];
   readonly namespace: string;
+  /** A dump is among the files. That of an empty cluster declares nothing. */
+  hasDump?: true;
 }
 
 const otherSections = ['policies', 'settings', 'roles', 'enforcement'];
@@ -80,6 +83,11 @@ export function othersOf(declarations: Declarations): (ObjectName<ObjectKind | '
   return [...policies, ...settings, ...roles, ...enforcement];
 }
 
+/** What is valid, but probably not meant. */
+export function warningsOf({ roles }: Declarations): FileProblem[] {
+  return roles.flatMap(({ problem, role }) => wildcardWarnings(role.identities).map(problem));
+}
+
 function startReading(namespace: string): Reading {
   const declarations = { instances: [], policies: [], settings: [], roles: [], enforcement: [] };
   return { declarations, problems: [], namespace };
@@ -90,7 +98,7 @@ function fileError(file: string, text: string): FileError {
 }
 
 async function finish(
-  { declarations, problems }: Reading,
+  { declarations, hasDump, problems }: Reading,
   file: string,
   options: ReadingOptions,
 ): Promise<Declarations> {
@@ -107,7 +115,7 @@ async function finish(
   // A member would find these only after it has applied earlier changes.
   const all = [...problems, ...(await rejectionsOf(instances)), ...(await schemaProblems(settings))];
   if (all.length > 0) throw new FileError(all);
-  if (instances.length + others.length > 0 || options.allowEmpty) return declarations;
+  if (instances.length + others.length > 0 || options.allowEmpty || (hasDump && !options.prune)) return declarations;
   const everything = 'declares nothing, so --prune would remove all objects; if you mean that, add --allow-empty';
   throw fileError(file, options.prune ? everything : nothing);
 }
@@ -123,6 +131,7 @@ async function readText(text: string, file: string, reading: Reading): Promise<b
     const root = new Field(document, file);
     await collect(reading.problems, async () => {
       if (root.optional('schema')?.value !== 'rollcall.dump.v1') return readPart(document, written, file, [], reading);
+      reading.hasDump = true;
       for (const part of root.required('documents').items('[{ settings: ... }]').keys()) {
         await readPart(document, written, file, ['documents', part], reading);
       }

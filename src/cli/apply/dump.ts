@@ -3,22 +3,23 @@ import { counted, listText } from '../../base/text/quantities.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
+import { schemaFaults } from '../../client/config/schema-check.ts';
 import type { Instance } from '../../client/types.ts';
 import { objectText } from '../../domain/applied.ts';
 import { isLockFlags } from '../../domain/settings/key-flags.ts';
 import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import { syncNamespace } from '../../domain/sync-status.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
-import { exportText } from '../config/export-text.ts';
+import { type ExportedEntry, exportText } from '../config/export-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { groupBy, mapConcurrently } from './batches.ts';
+import { groupBy } from './batches.ts';
 import {
   hasCheckHeaders,
   instanceFields,
   instanceName,
-  mayHaveCheckHeaders,
   ownerOf,
   readInstancesOf,
+  withHiddenHeaders,
 } from './instances.ts';
 import { ifSupported } from './older-members.ts';
 import { Permissions } from './permissions.ts';
@@ -33,7 +34,7 @@ type Fields = Record<string, unknown>;
 /** One document. Its settings are apart, since `config export` knows how to write them. */
 interface Part {
   readonly fields: Fields;
-  readonly settings: readonly ConfigEntry[];
+  readonly settings: readonly ExportedEntry[];
 }
 
 export interface Dump {
@@ -66,7 +67,7 @@ export async function readDump(client: RollcallClient, only: string | undefined,
   const withPolicies = Array.from(stored?.policies.values() ?? [], ({ namespace }) => namespace);
   const all = [...new Set([...withInstances, ...withPolicies, ...(withSettings ?? [])])].sort();
   const parts: Part[] = [];
-  if (only === undefined && (await permissions.isAdministrator())) parts.push(await readAccess(dumping));
+  if (only === undefined && (await permissions.mayReadRoles())) parts.push(await readAccess(dumping));
   else if (only === undefined) notes.push('left out the roles, and all that you may not read');
   else if (!(await permissions.mayReadAll(only))) notes.push(`left out all in ${only} that you may not read`);
   for (const namespace of only === undefined ? all : [only]) {
@@ -89,7 +90,8 @@ export function dumpYaml({ parts }: Dump): string {
     const lines = exportText(settings, 'yaml', '').split('\n');
     return `${yamlOf(fields)}settings:\n${lines.map((line) => line && `  ${line}`).join('\n')}`;
   });
-  return texts.join('---\n');
+  // An empty file looks like the output of a program that has failed, so `apply` rejects it.
+  return texts.join('---\n') || yamlOf({ schema: 'rollcall.dump.v1', documents: [] });
 }
 
 export function dumpDocuments({ parts }: Dump): Fields[] {
@@ -137,11 +139,7 @@ async function readInstances(
     client,
     services.map(({ service }) => ({ namespace, service })),
   );
-  // Members hide the headers from a caller without `register`, and do not say whether there are any.
-  const hidden = await mapConcurrently(instances.filter(mayHaveCheckHeaders), async (instance) =>
-    (await permissions.mayChange(instanceName(instance))) ? [] : [instance],
-  );
-  const unseen = new Set(hidden.flat());
+  const unseen = await withHiddenHeaders(instances, permissions);
   const whyOmitted = (instance: Instance): string | undefined => {
     const owner = ownerOf(instance);
     if (owner !== undefined) return `instances of ${owner}`;
@@ -170,7 +168,7 @@ function policiesIn({ notes }: Dumping, { policies, trustDomain }: StoredPolicie
   });
 }
 
-async function readSettings({ client, omit, reveal }: Dumping, namespace: string): Promise<ConfigEntry[]> {
+async function readSettings({ client, omit, reveal }: Dumping, namespace: string): Promise<ExportedEntry[]> {
   if (namespace === syncNamespace) return [];
   const { entries = [] } = (await ifAllowed(ifSupported(client.config.list({ namespace })))) ?? {};
   const whyOmitted = (entry: ConfigEntry): string | undefined => {
@@ -178,9 +176,18 @@ async function readSettings({ client, omit, reveal }: Dumping, namespace: string
     if (releasedKeyOf(entry.key) !== undefined) return 'releases in progress';
     return entry.secret && !reveal ? 'secrets (see --reveal)' : undefined;
   };
-  return entries.filter((entry) => {
+  const shown = entries.filter((entry) => {
     const why = whyOmitted(entry);
     if (why !== undefined) omit(why, `${namespace}/${entry.key}`);
     return why === undefined;
   });
+  // Members store values that `apply` would take for mistakes.
+  const values = new Map(entries.map(({ key, value }) => [key, value]));
+  const marked: ExportedEntry[] = [];
+  for (const entry of shown) {
+    const isOdd =
+      (entry.secret && entry.value.length === 0) || (await schemaFaults([entry], async (key) => values.get(key)));
+    marked.push(isOdd ? { ...entry, unchecked: true } : entry);
+  }
+  return marked;
 }

@@ -6,7 +6,7 @@ import { applyLimits } from '../registry/apply-limits.ts';
 import { type Group, groupBy, inBatches, mapConcurrently } from './batches.ts';
 import { phases } from './comparison.ts';
 import type { Job } from './plan.ts';
-import { isChange, type Step } from './steps.ts';
+import { isChange, rejectedStep, type Step } from './steps.ts';
 
 /** Reports a step whose change was made, or turned out to be blocked. */
 type OnDone = (step: Step) => void;
@@ -16,19 +16,12 @@ interface Run {
   readonly signal: AbortSignal;
 }
 
-/** Whether the step changes the cluster, or the records of the source. */
-export function isWrite(step: Step, { source }: Job): boolean {
-  return isChange(step) || (source !== undefined && step.digest !== undefined);
-}
-
 /** @throws CliError at the first change that fails, or after the changes in flight once the signal is aborted. */
 export async function execute(job: Job, steps: readonly Step[], onDone: OnDone, signal: AbortSignal): Promise<void> {
-  // A new object is recorded first, so that it can be pruned even if this run ends right after creating it.
-  const isEarly = (step: Step): boolean => !isChange(step) || !step.isRecorded;
-  await record(job, steps.filter(isEarly));
+  await record(job, steps, 'interimDigest');
   const made: Step[] = [];
   const done: OnDone = (step) => {
-    if (!isEarly(step)) made.push(step);
+    if (step.digest !== step.interimDigest) made.push(step);
     onDone(step);
   };
   const changes = steps.filter(isChange);
@@ -39,15 +32,19 @@ export async function execute(job: Job, steps: readonly Step[], onDone: OnDone, 
     }
   } catch (error) {
     // The next run corrects these records, and the first error says more.
-    await record(job, made).catch(() => undefined);
+    await record(job, made, 'digest').catch(() => undefined);
     throw error;
   }
-  await record(job, made);
+  await record(job, made, 'digest');
 }
 
-async function record({ client, source }: Job, steps: readonly Step[]): Promise<void> {
+async function record(
+  { client, source }: Job,
+  steps: readonly Step[],
+  which: 'digest' | 'interimDigest',
+): Promise<void> {
   if (source === undefined) return;
-  const records = steps.flatMap(({ digest, kind, name, namespace }) =>
+  const records = steps.flatMap(({ [which]: digest, kind, name, namespace }) =>
     digest === undefined || kind === 'enforcement' ? [] : [{ kind, namespace, name, digest }],
   );
   const batches = inBatches(records, { countMax: appliedLimits.objectsMax });
@@ -94,10 +91,7 @@ async function attempt(
     await send();
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    if (error.reason === 'CALLS_AT_RISK') {
-      const note = `${error.message}${first.kind === 'callers' ? ', or accept the risk with --force' : ''}`;
-      return done({ ...first, outcome: first.place ? 'blocked' : 'kept', note, digest: undefined });
-    }
+    if (error.reason === 'CALLS_AT_RISK') return done(rejectedStep(first, error.message));
     const [, index] = /^items\[(\d+)\]/.exec(error.field ?? '') ?? [];
     const rest = index === undefined && batch.length > 1 ? ` and ${batch.length - 1} more` : '';
     const failure = cliErrorOf(error);

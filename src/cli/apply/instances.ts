@@ -10,6 +10,7 @@ import { formatEndpoint } from '../values.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { type Comparing, type Comparison, type Content, contentOf, type Obstacle } from './comparison.ts';
 import type { Place } from './field.ts';
+import type { Permissions } from './permissions.ts';
 
 export function instanceName({ id, namespace, service }: Declared['instance'] | Instance): ObjectName<'instance'> {
   return { kind: 'instance', namespace, name: `${service}/${id}` };
@@ -32,8 +33,18 @@ export function hasCheckHeaders({ check, moreChecks = [] }: Instance): boolean {
   return [check, ...moreChecks].some((each) => each?.headers !== undefined);
 }
 
-export function mayHaveCheckHeaders({ check, moreChecks = [] }: Instance): boolean {
-  return [check, ...moreChecks].some((each) => each?.kind === 'http');
+/** Members hide the headers of checks from a caller without `register`, and do not say whether there are any. */
+export async function withHiddenHeaders(
+  instances: readonly Instance[],
+  permissions: Permissions,
+): Promise<Set<Instance>> {
+  const checked = instances.filter(({ check, moreChecks = [] }) =>
+    [check, ...moreChecks].some((each) => each?.kind === 'http'),
+  );
+  const hidden = await mapConcurrently(checked, async (instance) =>
+    (await permissions.mayChange(instanceName(instance))) ? [] : [instance],
+  );
+  return new Set(hidden.flat());
 }
 
 /** An instance as a file declares it, without its name and without defaults. */
@@ -63,12 +74,14 @@ export function instanceFields(instance: Instance, reveal: boolean): Record<stri
 export async function compareInstances(
   declared: readonly Declared[],
   { client, dropped, reason }: Comparing,
+  permissions: Permissions,
   replacesAny: boolean,
 ): Promise<Comparison[]> {
   const gone = dropped.filter(({ kind }) => kind === 'instance');
   const services = gone.map((name) => ({ namespace: name.namespace, service: serviceOfObject(name) }));
   const found = await readInstancesOf(client, [...declared.map(({ instance }) => instance), ...services]);
   const registered = new Map(found.map((each) => [objectText(instanceName(each)), each]));
+  const unseen = await withHiddenHeaders(found, permissions);
   const kept = declared.map((each): Comparison => {
     const name = instanceName(each.instance);
     const present = registered.get(objectText(name));
@@ -81,6 +94,7 @@ export async function compareInstances(
       present: present && contentOfInstance(present),
       wanted: contentOfInstance(wanted),
       isEqual: present?.leaseId === 0 && isDeepStrictEqual(instanceFields(present, true), instanceFields(wanted, true)),
+      isPartial: present !== undefined && unseen.has(present),
       obstacle: isOwn ? undefined : obstacleOf(present, false),
       phase: 'instances',
       operation: { instance: { ...condition, ...each.instance } },
@@ -95,7 +109,8 @@ export async function compareInstances(
     };
     const contents = { present: present && contentOfInstance(present), wanted: undefined, isEqual: !present };
     const obstacle = obstacleOf(present, true);
-    return { ...name, place: undefined, ...contents, obstacle, phase: 'removals', operation: { send } };
+    const isPartial = present !== undefined && unseen.has(present);
+    return { ...name, place: undefined, ...contents, isPartial, obstacle, phase: 'removals', operation: { send } };
   });
   return [...kept, ...pruned];
 }

@@ -1,10 +1,16 @@
 import { listText } from '../../base/text/quantities.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
 import type { Verb } from '../../client/types.ts';
 import { type ObjectName, serviceOfObject } from '../../domain/applied.ts';
+import { allRoles } from '../../domain/security/role-rules.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { ifSupported } from './older-members.ts';
+
+/** `read`: in order to change it. */
+type Action = 'preview' | 'read' | 'change';
+type Target = ObjectName<string> & { readonly needsAdmin?: boolean };
 
 interface Need {
   readonly verb: Verb;
@@ -15,6 +21,7 @@ interface Need {
 }
 
 const everything: Need = { verb: 'admin', records: 'service', namespace: '', name: '*' };
+const readingRoles: Need = { verb: 'read', records: 'service', namespace: '', name: allRoles };
 const changingVerbs: Readonly<Record<string, Verb>> = { instance: 'register', setting: 'configure', callers: 'admin' };
 const namedMax = 10;
 
@@ -45,8 +52,8 @@ export class Permissions {
     return new Permissions(client, [caller.identity, ...(caller.groups ?? [])], isEnforced);
   }
 
-  isAdministrator(): Promise<boolean> {
-    return this.#ask(everything);
+  mayReadRoles(): Promise<boolean> {
+    return this.#has(readingRoles);
   }
 
   mayChange(object: ObjectName<string>): Promise<boolean> {
@@ -62,21 +69,28 @@ export class Permissions {
     return this.#has({ verb: 'configure', records: 'lock', namespace, name });
   }
 
-  /** @throws CliError that names the missing rules. */
-  async check(action: 'read' | 'change', objects: readonly ObjectName<string>[]): Promise<void> {
+  /** A message that names the missing rules, if there are any. */
+  async lackOf(action: Action, objects: readonly Target[]): Promise<string | undefined> {
     const needs = groupBy(
       objects.map((object) => needOf(action, object)),
       ruleText,
     );
     const lacking = await mapConcurrently(needs, async ([need]) => ((await this.#has(need)) ? [] : [ruleText(need)]));
-    if (lacking.flat().length === 0) return;
-    const message = `${this.names[0]} lacks these permissions: ${listText(lacking.flat(), namedMax)}`;
+    if (lacking.flat().length === 0) return undefined;
+    return `${this.names[0]} lacks these permissions: ${listText(lacking.flat(), namedMax)}`;
+  }
+
+  /** @throws CliError that names the missing rules. */
+  async check(action: Action, objects: readonly Target[]): Promise<void> {
+    const message = await this.lackOf(action, objects);
+    if (message === undefined) return;
     const hint = 'let an administrator add them to your role, or remove those objects from the files';
     throw new CliError(exitCodes.denied, message, hint, { reason: 'PERMISSION_DENIED', code: 'PERMISSION_DENIED' });
   }
 
   /** Most roles cover a namespace, which saves a request for each name. */
   async #has(need: Need): Promise<boolean> {
+    if (need === readingRoles) return (await this.#ask(everything)) || this.#ask(need).catch(unknownToMember);
     if (!this.#isEnforced && need.verb !== 'admin') return true;
     return (await this.#ask({ ...need, name: '*' })) || this.#ask(need);
   }
@@ -91,10 +105,16 @@ export class Permissions {
   }
 }
 
-function needOf(action: 'read' | 'change', object: ObjectName<string>): Need {
-  const { kind, name, namespace } = object;
-  if (kind === 'role' || kind === 'enforcement') return everything;
-  const verb = action === 'read' ? action : (changingVerbs[kind] ?? 'operate');
+/** Older members reject the name of the roles. */
+function unknownToMember(error: unknown): false {
+  if (error instanceof ClientError && error.reason === 'INVALID_FIELD') return false;
+  throw error;
+}
+
+function needOf(action: Action, object: Target): Need {
+  const { kind, name, namespace, needsAdmin } = object;
+  if (kind === 'role' || kind === 'enforcement') return action === 'preview' ? readingRoles : everything;
+  const verb = action !== 'change' ? 'read' : needsAdmin ? 'admin' : (changingVerbs[kind] ?? 'operate');
   if (kind === 'setting') return { verb, records: 'key', namespace, name };
   return { verb, records: 'service', namespace, name: serviceOfObject(object) };
 }

@@ -15,7 +15,8 @@ import { compareInstances, instanceName } from './instances.ts';
 import { ifSupported } from './older-members.ts';
 import type { Permissions } from './permissions.ts';
 import { comparePolicies, isPolicy, noPolicies, readPolicies, type StoredPolicies } from './policies.ts';
-import { checkLockOut, compareRoles, noRoles } from './roles.ts';
+import { withRisks } from './risks.ts';
+import { compareRoles, lockOutOf, noRoles } from './roles.ts';
 import { compareSettings } from './settings.ts';
 import { isChange, type Step, stepOf } from './steps.ts';
 
@@ -36,6 +37,8 @@ export interface Plan {
   readonly steps: readonly Step[];
   /** Objects that only --prune would examine. */
   readonly unpruned: number;
+  /** Why the run that a difference previews may fail. */
+  readonly warnings: readonly string[];
 }
 
 const neededFeatures: Readonly<Record<string, Feature>> = {
@@ -62,7 +65,7 @@ export async function planOf(job: Job): Promise<Plan> {
   const others = othersOf(declarations);
   const declared = [...declarations.instances.map(({ instance }) => instanceName(instance)), ...others];
   // A list leaves out what the caller may not read, which would look absent.
-  await permissions.check('read', declared);
+  await permissions.check(job.isDiff ? 'preview' : 'read', declared);
   const own = await recordsOf(job);
   const names = new Set(declared.map(objectText));
   const undeclared = own.filter((record) => !names.has(objectText(record)));
@@ -79,21 +82,46 @@ export async function planOf(job: Job): Promise<Plan> {
   const compared = [
     ...compareRoles(declarations, comparing, roles, permissions.names),
     ...(await compareSettings(declarations.settings, comparing)),
-    ...(await compareInstances(declarations.instances, comparing, source === undefined && others.length === 0)),
+    ...(await compareInstances(
+      declarations.instances,
+      comparing,
+      permissions,
+      source === undefined && others.length === 0,
+    )),
     ...(await comparePolicies(declarations.policies, comparing, policies, isConditional)),
   ];
+  const isReview = job.isDiff && (await onlyReads(permissions, objects));
   const ownership = {
+    source,
     own: new Map(own.map((record) => [objectText(record), record])),
     others: await recordsOfOthers(job, compared),
     namespaces: new Set(declared.map(({ namespace }) => namespace)),
-    identity: permissions.names[0] ?? '',
-    forbidden: await forbiddenOf(job, undeclared),
+    identity: isReview ? undefined : (permissions.names[0] ?? ''),
+    forbidden: await forbiddenOf(permissions, job.prune && !isReview ? undeclared : []),
     force,
   };
-  const steps = compared.map((each) => stepOf(each, ownership));
-  await checkAccess(job, steps.filter(isChange), roles);
-  checkCounts(steps, policies, roles);
-  return { steps, unpruned: undeclared.length - dropped.length };
+  const planned = compared.map((each) => stepOf(each, ownership));
+  await checkAccess(job, planned.filter(isChange), roles);
+  checkCounts(planned, policies, roles);
+  const unpruned = undeclared.length - dropped.length;
+  if (!job.isDiff) return { steps: planned, unpruned, warnings: [] };
+  const writes = planned.filter((step) => isWrite(step, job));
+  const authors = new Set(own.filter(({ kind }) => kind === 'role').map(({ identity }) => identity));
+  const warnings = isReview
+    ? [...authors].map((author) => lockOutOf(roles, planned.filter(isChange), [author], author))
+    : [await permissions.lackOf('change', writes)];
+  return { steps: await withRisks(job, planned, policies), unpruned, warnings: warnings.flatMap((each) => each ?? []) };
+}
+
+/** Whether the step changes the cluster, or the records of the source. */
+export function isWrite(step: Step, { source }: Job): boolean {
+  return isChange(step) || (source !== undefined && step.digest !== undefined);
+}
+
+/** Judges by one object of each kind and namespace, since each name takes a request. */
+async function onlyReads(permissions: Permissions, objects: readonly ObjectName<string>[]): Promise<boolean> {
+  const groups = groupBy(objects, ({ kind, namespace }) => `${kind} ${namespace}`);
+  return !(await mapConcurrently(groups, ([first]) => permissions.mayChange(first))).includes(true);
 }
 
 async function checkAccess({ client, permissions }: Job, changes: readonly Step[], roles: Roles): Promise<void> {
@@ -103,14 +131,13 @@ async function checkAccess({ client, permissions }: Job, changes: readonly Step[
   if (alwaysEnforces && enforcement?.place !== undefined) {
     throw new FileError([enforcement.place.problem('must be on, since the members have auth.enforce')]);
   }
-  if (!configuredAdministrator) checkLockOut(roles, changes, permissions.names);
+  const lockOut = configuredAdministrator ? undefined : lockOutOf(roles, changes, permissions.names, 'you');
+  const hint = 'keep that permission in a role, or let another administrator apply the files';
+  if (lockOut !== undefined) throw new CliError(exitCodes.conflict, lockOut, hint, { field: 'roles' });
 }
 
-async function forbiddenOf(
-  { isDiff, permissions, prune }: Job,
-  undeclared: readonly AppliedRecord[],
-): Promise<Set<string>> {
-  const foreign = prune && !isDiff ? undeclared.filter(({ identity }) => identity !== permissions.names[0]) : [];
+async function forbiddenOf(permissions: Permissions, dropped: readonly AppliedRecord[]): Promise<Set<string>> {
+  const foreign = dropped.filter(({ identity }) => identity !== permissions.names[0]);
   const found = await mapConcurrently(foreign, async (each) => ((await permissions.mayChange(each)) ? [] : [each]));
   return new Set(found.flat().map(objectText));
 }
@@ -130,9 +157,13 @@ async function recordsOfOthers(
   compared: readonly Comparison[],
 ): Promise<Map<string, AppliedRecord[]>> {
   const affected = compared.filter(({ isEqual, kind, present }) => !isEqual && present && kind !== 'enforcement');
-  const batches = inBatches(source === undefined ? [] : affected, { countMax: appliedLimits.objectsMax });
-  const found = await mapConcurrently(batches, (batch) => client.config.sources.appliedTo(batch as ObjectName[]));
-  const records = found.flat().filter((record) => record.source !== source);
+  const batches = inBatches(affected as ObjectName[], { countMax: appliedLimits.objectsMax });
+  const reading = mapConcurrently(batches, (batch) => client.config.sources.appliedTo(batch));
+  const found = await ifSupported(reading).catch((error: unknown) => {
+    // The feature level is too low for records.
+    if (!(error instanceof ClientError) || error.field !== 'source') throw error;
+  });
+  const records = (found ?? []).flat().filter((record) => record.source !== source);
   return new Map(groupBy(records, objectText).map((group) => [objectText(group[0]), group]));
 }
 

@@ -15,15 +15,18 @@ interface StoredPolicy extends PolicyName {
   readonly value: PolicyValue;
   readonly revision: number;
   readonly guard?: Guard | undefined;
+  /** Of a rule for callers: the cluster in which it was set. */
+  readonly clusterId?: string;
 }
 
 export interface StoredPolicies {
   /** By `objectText`. */
   readonly policies: ReadonlyMap<string, StoredPolicy>;
   readonly trustDomain: string;
+  readonly clusterId: string;
 }
 
-export const noPolicies: StoredPolicies = { policies: new Map(), trustDomain: defaultTrustDomain };
+export const noPolicies: StoredPolicies = { policies: new Map(), trustDomain: defaultTrustDomain, clusterId: '' };
 
 export function isPolicy(object: ObjectName<string>): object is PolicyName {
   return Object.hasOwn(policyForms, object.kind);
@@ -48,11 +51,13 @@ export async function readPolicies(
   await mapConcurrently(callers?.rules ?? [], async (listedRule) => {
     const name = { kind: 'callers', namespace: listedRule.namespace, name: listedRule.service } as const;
     const rules = isNeeded(name) ? (await identities.callers(listedRule)).rules : [listedRule];
-    for (const { revision, rule } of rules) policies.push({ ...name, value: { callers: rule }, revision });
+    for (const { revision, rule } of rules)
+      policies.push({ ...name, value: { callers: rule }, revision, clusterId: rule.clusterId });
   });
   return {
     policies: new Map(policies.map((each) => [objectText(each), each])),
     trustDomain: roots?.trust?.domain ?? defaultTrustDomain,
+    clusterId: callers?.header.clusterId ?? '',
   };
 }
 
@@ -63,7 +68,7 @@ export async function readPolicies(
 export async function comparePolicies(
   declared: readonly DeclaredPolicy[],
   comparing: Comparing,
-  { policies, trustDomain }: StoredPolicies,
+  { clusterId, policies, trustDomain }: StoredPolicies,
   isConditional: boolean,
 ): Promise<Comparison[]> {
   const { client, dropped, force, reason } = comparing;
@@ -75,7 +80,7 @@ export async function comparePolicies(
     const stored = policies.get(objectText(policy));
     const value: PolicyValue = 'value' in policy ? policy.value : { [policyForms[kind].property]: null };
     const { callers, ...options } = value;
-    const complete = callers ? { callers: completedRule({ ...callers, clusterId: '' }, name, trustDomain) } : value;
+    const complete = callers ? { callers: completedRule({ ...callers, clusterId }, name, trustDomain) } : options;
     const [present, wanted] = [stored?.value, complete].map((each) => {
       const fields = each && policyFields(each, name, trustDomain);
       return fields && contentOf(fields);
@@ -96,17 +101,26 @@ export async function comparePolicies(
       wanted,
       isEqual:
         guarded && value.route ? hasSameEffect(guarded.shares, value.route.shares) : present?.digest === wanted?.digest,
-      obstacle: stored && obstacleOf(stored, value),
+      policy: complete,
+      needsAdmin: kind === 'secure' && policies.has(objectText({ kind: 'callers', namespace, name: service })),
+      obstacle: stored && obstacleOf(stored, value, clusterId),
       phase: kind === 'callers' ? 'callers' : wanted === undefined ? 'policy-removals' : 'policies',
       operation: { send },
     };
   });
 }
 
-function obstacleOf({ guard, value }: StoredPolicy, wanted: PolicyValue): Obstacle | undefined {
+function obstacleOf(
+  { clusterId, guard, value }: StoredPolicy,
+  wanted: PolicyValue,
+  ownId: string,
+): Obstacle | undefined {
   if (guard !== undefined) return guardObstacle(guard, value.route?.shares ?? [], wanted.route?.shares);
-  if (!value.callers || wanted.callers || value.callers.mode === 'open') return undefined;
-  return { text: `its mode is ${value.callers.mode}; apply the mode open first`, isFinal: true };
+  if (!value.callers || wanted.callers) return undefined;
+  const { mode } = value.callers;
+  if (mode !== 'open') return { text: `its mode is ${mode}; apply the mode open first`, isFinal: true };
+  if (clusterId === ownId) return undefined;
+  return { text: 'it is restored; confirm it first: `rollcall callers SERVICE --mode open`', isFinal: true };
 }
 
 async function checkRemotes(client: RollcallClient, declared: readonly DeclaredPolicy[]): Promise<void> {

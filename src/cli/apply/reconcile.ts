@@ -8,9 +8,9 @@ import type { CliContext } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { applyLimits } from '../registry/apply-limits.ts';
 import type { Declarations } from './declarations.ts';
-import { execute, isWrite } from './execution.ts';
+import { execute } from './execution.ts';
 import { Permissions } from './permissions.ts';
-import { type Job, type Plan, planOf } from './plan.ts';
+import { isWrite, type Job, type Plan, planOf } from './plan.ts';
 import { printReport } from './report.ts';
 import { isChange, type Step } from './steps.ts';
 
@@ -41,6 +41,7 @@ export async function reconcile(
   // A run without a change takes no lock, since that would make a revision.
   if (isDiff || !plan.steps.some((step) => isWrite(step, job))) {
     await printReport(context.output, { ...plan, source, isDiff, pending: 0 });
+    for (const warning of plan.warnings) context.output.message(`warning: the real run may fail: ${warning}`);
     checkUnblocked(plan.steps);
     return plan.steps.some((step) => isChange(step) || (isDiff && step.isDrift)) ? exitCodes.different : exitCodes.ok;
   }

@@ -55,9 +55,9 @@ export async function printReport(output: Output, report: Report): Promise<void>
 }
 
 /** The lines that differ, each after its sign, with a little context. */
-function changedLines({ present, wanted }: Step): string[] {
+function changedLines({ isPartial, present, wanted }: Step): string[] {
   const [before, after] = [present?.text(), wanted?.text()];
-  if (before === after) return ['~ (a secret value differs)'];
+  if (before === after) return isPartial ? [] : ['~ (a secret value differs)'];
   const patch =
     before === undefined || after === undefined
       ? undefined

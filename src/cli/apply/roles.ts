@@ -1,5 +1,4 @@
 import type { Role, Roles } from '../../client/types.ts';
-import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Comparing, type Comparison, contentOf } from './comparison.ts';
 import type { Declarations } from './declarations.ts';
 import { type DeclaredRole, enforcementName, roleFields } from './role-fields.ts';
@@ -30,6 +29,7 @@ export function compareRoles(
       namespace: '',
       name,
       place: declared,
+      role,
       present,
       wanted,
       isEqual: present?.digest === wanted?.digest,
@@ -60,16 +60,19 @@ export function compareRoles(
  * enforcement, which therefore locks out no caller that passes this check.
  *
  * @param changes Those that will be made.
+ * @param who For the message.
  */
-export function checkLockOut(stored: Roles, changes: readonly Comparison[], callerNames: readonly string[]): void {
-  const changed = new Set(changes.filter(({ kind }) => kind === 'role').map(({ name }) => name));
+export function lockOutOf(
+  stored: Roles,
+  changes: readonly Comparison[],
+  callerNames: readonly string[],
+  who: string,
+): string | undefined {
+  const changed = new Map(changes.filter(({ kind }) => kind === 'role').map(({ name, role }) => [name, role]));
   const own = stored.roles.filter((role) => makesAdministrator(role, callerNames)).map(({ name }) => name);
-  const remains = own.some((name) => !changed.has(name)) || changes.some(({ phase }) => phase === 'own-roles');
-  if (own.length === 0 || remains) return;
-  const [identity = ''] = callerNames;
-  const message = `this would lock you out: ${identity} would lose admin=*, which it has by the role ${own.join(', ')}`;
-  const hint = 'keep that permission in a role, or let another administrator apply the files';
-  throw new CliError(exitCodes.conflict, message, hint, { field: 'roles' });
+  const gains = [...changed.values()].some((role) => role !== undefined && makesAdministrator(role, callerNames));
+  if (own.length === 0 || gains || own.some((name) => !changed.has(name))) return undefined;
+  return `this would lock ${who} out: ${callerNames[0]} would lose admin=*, which it has by the role ${own.join(', ')}`;
 }
 
 function makesAdministrator({ identities, rules }: Role, callerNames: readonly string[]): boolean {

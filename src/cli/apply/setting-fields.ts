@@ -58,7 +58,8 @@ function markedValue(field: Field): Omit<FileKey, 'key'> {
     if (!(error instanceof FileError)) throw error;
     throw new FileError(error.problems.map(({ text }) => field.place.problem(text)));
   }
-  if (marked?.secret === true && marked.value.length === 0) field.reject('is an empty secret; is its variable unset?');
+  if (marked?.secret === true && marked.value.length === 0 && !marked.unchecked)
+    field.reject('is an empty secret; is its variable unset?');
   if (marked !== undefined && !isLockFlags(marked.flags ?? 0)) return marked;
   return field.reject("has the flags of a lock of Consul's clients; remove it");
 }
@@ -76,7 +77,10 @@ export async function schemaProblems(
 ): Promise<FileProblem[]> {
   const values = new Map(declared.map(({ key, namespace, value }) => [`${namespace}/${key}`, value]));
   const problems: FileProblem[] = [];
-  for (const group of groupBy(checked, ({ file, namespace }) => `${namespace}/${file}`)) {
+  for (const group of groupBy(
+    checked.filter(({ unchecked }) => !unchecked),
+    ({ file, namespace }) => `${namespace}/${file}`,
+  )) {
     const [{ file, namespace }] = group;
     const text = await schemaFaults(
       group,

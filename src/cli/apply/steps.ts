@@ -11,19 +11,22 @@ export interface Step extends Comparison {
   readonly note: string;
   /** The source's next record: undefined if it stays, and empty if it is removed. */
   readonly digest: string | undefined;
-  /** A dropped object is kept only because somebody has changed it. */
+  /** The record while the change is in flight. A killed run leaves it, so it fits the content before and after. */
+  readonly interimDigest: string | undefined;
+  /** A dropped object is kept, but counts as a difference: somebody has changed it, or another caller would remove it. */
   readonly isDrift: boolean;
-  /** Whether the source has a record of it now. */
-  readonly isRecorded: boolean;
 }
 
 export interface Ownership {
+  /** Undefined: the run has none. */
+  readonly source: string | undefined;
   /** By `objectText`: the records of this source, and of the others. */
   readonly own: ReadonlyMap<string, AppliedRecord>;
   readonly others: ReadonlyMap<string, readonly AppliedRecord[]>;
   /** Those in which the files declare objects. */
   readonly namespaces: ReadonlySet<string>;
-  readonly identity: string;
+  /** Undefined: the caller only reads, so it previews the run of whoever has applied each object. */
+  readonly identity: string | undefined;
   /** By `objectText`: dropped objects that another identity has recorded, and that the caller may not change. */
   readonly forbidden: ReadonlySet<string>;
   readonly force: boolean;
@@ -31,43 +34,67 @@ export interface Ownership {
 
 type Decision = Pick<Step, 'outcome'> & Partial<Pick<Step, 'note' | 'digest' | 'isDrift'>>;
 
+const partialNote = 'you may not see the headers of its checks, so the real run may differ';
+
 export function isChange({ outcome }: Pick<Step, 'outcome'>): boolean {
   return outcome === 'created' || outcome === 'changed' || outcome === 'removed';
 }
 
 export function stepOf(comparison: Comparison, ownership: Ownership): Step {
+  const { isPartial, kind, place, present } = comparison;
   const record = ownership.own.get(objectText(comparison));
   const others = ownership.others.get(objectText(comparison)) ?? [];
-  const decide = comparison.place === undefined ? ofDropped : ofDeclared;
-  const { digest, isDrift = false, note = '', outcome } = decide(comparison, record, others, ownership);
-  const isNew = comparison.kind !== 'enforcement' && digest !== (record?.digest ?? '');
+  const decision = (place === undefined ? ofDropped : ofDeclared)(comparison, record, others, ownership);
+  const { digest, isDrift = false, note = '', outcome } = decision;
+  const isKnown = present !== undefined && hasApplied(record, comparison);
+  const interim = isChange(decision) ? digest && (isKnown ? `${digest} ${present.digest}` : digest) : digest;
+  const isNew = kind !== 'enforcement' && digest !== (record?.digest ?? '');
   return {
     outcome,
-    note,
+    note: isPartial && outcome !== 'unchanged' ? [note, partialNote].filter(Boolean).join('; ') : note,
     isDrift,
     digest: isNew ? digest : undefined,
-    isRecorded: record !== undefined,
+    // The record of a removal stays until the object is gone.
+    interimDigest: isNew && outcome !== 'removed' ? interim : undefined,
     ...comparison,
   };
 }
 
+/** What becomes of a change that a member rejects, because it would make calls fail. */
+export function rejectedStep(step: Step, risk: string): Step {
+  const note = `${risk}${step.kind === 'callers' ? ', or accept the risk with --force' : ''}`;
+  return { ...step, outcome: step.place ? 'blocked' : 'kept', note, digest: undefined };
+}
+
+/** Whether the present content is the one of the record. */
+function hasApplied(record: AppliedRecord | undefined, { isPartial, present }: Comparison): boolean {
+  if (record === undefined || present === undefined) return false;
+  return isPartial === true || record.digest.split(' ').includes(present.digest);
+}
+
 function ofDeclared(
-  { isEqual, obstacle, present, wanted }: Comparison,
+  comparison: Comparison,
   record: AppliedRecord | undefined,
   others: readonly AppliedRecord[],
-  { force }: Ownership,
+  { force, source }: Ownership,
 ): Decision {
+  const { isEqual, isPartial, obstacle, present, wanted } = comparison;
   const digest = wanted?.digest ?? '';
-  if (isEqual) return { outcome: 'unchanged', digest };
+  // Only the record shows that the files have dropped a hidden header.
+  const mayDiffer = isPartial && record !== undefined && record.digest !== digest;
+  if (isEqual && !mayDiffer) return { outcome: 'unchanged', digest };
   if (obstacle !== undefined && (obstacle.isFinal || !force)) return { outcome: 'blocked', note: obstacle.text };
   if (present === undefined) return { outcome: 'created', digest };
-  const rival = others.find((each) => each.digest === present.digest);
-  if (rival !== undefined && !force) {
-    const next = 'prune it there, or overwrite it with --force';
-    return { outcome: 'blocked', note: `the source ${rival.source} has applied its present content; ${next}` };
+  const outcome = wanted === undefined ? 'removed' : 'changed';
+  const rival = others.find((each) => hasApplied(each, comparison));
+  if (rival !== undefined) {
+    const owner = `the source ${rival.source} has applied its present content`;
+    // Without a source, this is a change by hand.
+    if (force || source === undefined) return { outcome, note: `${owner}; change it there too`, digest };
+    return { outcome: 'blocked', note: `${owner}; prune it there, or overwrite it with --force` };
   }
-  const note = record === undefined || record.digest === present.digest ? '' : 'it had changed since the last apply';
-  return { outcome: wanted === undefined ? 'removed' : 'changed', note, digest };
+  const note = record === undefined || hasApplied(record, comparison) ? '' : 'it had changed since the last apply';
+  return { outcome, note, digest };
 }
 
 function ofDropped(
@@ -76,24 +103,25 @@ function ofDropped(
   [other]: readonly AppliedRecord[],
   { forbidden, force, identity, namespaces }: Ownership,
 ): Decision {
-  const { namespace, obstacle, present } = comparison;
-  // Two teams may have chosen the same name for their sources.
+  const { kind, namespace, obstacle, present } = comparison;
+  const author = record?.identity;
   const isForbidden = forbidden.has(objectText(comparison));
   if (present === undefined) return isForbidden ? { outcome: 'unchanged' } : { outcome: 'unchanged', digest: '' };
-  if (isForbidden) return { outcome: 'kept', note: `${record?.identity} has applied it, and you may not change it` };
-  const next = 'if the source is not yours, choose another name; otherwise remove it with --force';
-  // A rule for callers may since have put this policy beyond the reach of the record's author.
-  if (!force && record?.identity !== identity && comparison.kind === 'secure') {
-    return { outcome: 'kept', note: `${record?.identity} has applied it; ${next}` };
+  if (isForbidden) {
+    return { outcome: 'kept', note: `${author} has applied it, and you may not change it`, isDrift: true };
   }
-  if (!force && record?.identity !== identity && !namespaces.has(namespace)) {
-    return { outcome: 'kept', note: `${record?.identity} has applied it, where these files declare nothing; ${next}` };
+  // Two teams may have chosen the same name for their sources. And a rule for callers may since have put a TLS policy
+  // beyond the reach of the record's author.
+  const isForAuthor = !force && author !== identity && (kind === 'secure' || !namespaces.has(namespace));
+  if (isForAuthor && identity !== undefined) {
+    const next = 'if the source is not yours, choose another name; otherwise remove it with --force';
+    return { outcome: 'kept', note: `${author} has applied it, and can prune it; ${next}`, isDrift: true };
   }
   if (other !== undefined)
     return { outcome: 'kept', note: `the source ${other.source} has applied it too`, digest: '' };
   if (obstacle !== undefined && (obstacle.isFinal || !force))
     return { outcome: 'kept', note: obstacle.text, digest: obstacle.isForeign ? '' : undefined };
-  if (!force && record?.digest !== present.digest)
+  if (!force && !hasApplied(record, comparison))
     return { outcome: 'kept', note: 'it has changed since the last apply; remove it with --force', isDrift: true };
-  return { outcome: 'removed', digest: '' };
+  return { outcome: 'removed', note: isForAuthor ? `if ${author} applies these files` : '', digest: '' };
 }

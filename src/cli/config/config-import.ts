@@ -57,7 +57,9 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
     const steps = await planSteps(client, context.namespace, keys, flags.secret);
     const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
     if (flags.schema) {
-      const values = Object.fromEntries(changes.map(({ after }) => [after.put, after.value]));
+      const unchecked = new Set(keys.filter((each) => each.unchecked).map(({ key }) => key));
+      const checked = changes.filter(({ after }) => !unchecked.has(after.put));
+      const values = Object.fromEntries(checked.map(({ after }) => [after.put, after.value]));
       await client.config.check(values, { namespace: context.namespace });
     }
     const versions = new Map<Step, number>();

@@ -5,12 +5,15 @@ import { envValue } from './env-text.ts';
 import { exactFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type KeyFormat, valueFields } from './key-file.ts';
+import type { FileKey } from './key-parts.ts';
 
 /** Docker's line length limit, including the newline. */
 const dockerLineBytesMax = 65_536;
 
+export type ExportedEntry = ConfigEntry & Pick<FileKey, 'unchecked'>;
+
 /** Serializes keys so that `import` reads back the same values. @param prefix Stripped from the key names. */
-export function exportText(entries: readonly ConfigEntry[], format: KeyFormat, prefix: string): string {
+export function exportText(entries: readonly ExportedEntry[], format: KeyFormat, prefix: string): string {
   const named = entries.map((entry) => [entry.key.slice(prefix.length), entry] as const);
   if (format === 'env' || format === 'docker')
     return named.map(([name, entry]) => envLine(name, entry, format)).join('');
@@ -28,21 +31,22 @@ export function exportText(entries: readonly ConfigEntry[], format: KeyFormat, p
   return document.toString({ lineWidth: 0 });
 }
 
-function needsMarks({ flags, secret, value }: ConfigEntry): boolean {
-  return secret || flags !== 0 || !isText(value);
+function needsMarks({ flags, secret, unchecked, value }: ExportedEntry): boolean {
+  return secret || unchecked || flags !== 0 || !isText(value);
 }
 
-function marked(entry: ConfigEntry): Readonly<Record<string, string | number | boolean>> {
-  const { base64, flags, secret, value } = valueFields;
+function marked(entry: ExportedEntry): Readonly<Record<string, string | number | boolean>> {
+  const { base64, flags, secret, unchecked, value } = valueFields;
   const exact = exactFlagsOf(entry);
   return {
     ...(isText(entry.value) ? { [value]: entry.text } : { [base64]: Buffer.from(entry.value).toString('base64') }),
     ...(entry.secret ? { [secret]: true } : {}),
     ...(entry.flags === 0 ? {} : { [flags]: typeof exact === 'bigint' ? String(exact) : exact }),
+    ...(entry.unchecked ? { [unchecked]: true } : {}),
   };
 }
 
-function marks(entry: ConfigEntry): YAMLMap {
+function marks(entry: ExportedEntry): YAMLMap {
   const map = new YAMLMap();
   for (const [name, value] of Object.entries(marked(entry))) {
     map.items.push(new Pair(new Scalar(name), typeof value === 'string' ? yamlText(value) : new Scalar(value)));

@@ -20,7 +20,13 @@ export type KeyFormat = 'yaml' | 'json' | 'env' | 'docker';
 export type ImportFormat = KeyFormat | 'spring';
 
 /** Field names for values that are binary or have attributes. */
-export const valueFields = { value: '$value', base64: '$base64', secret: '$secret', flags: '$flags' } as const;
+export const valueFields = {
+  value: '$value',
+  base64: '$base64',
+  secret: '$secret',
+  flags: '$flags',
+  unchecked: '$unchecked',
+} as const;
 
 const valueBytesMax = 512 * 1024;
 
@@ -122,7 +128,7 @@ function markedValue(
   path: Path,
   report: Report,
 ): Omit<FileKey, 'key'> | undefined {
-  const { base64, flags, secret, value } = valueFields;
+  const { base64, flags, secret, unchecked, value } = valueFields;
   const known: readonly string[] = Object.values(valueFields);
   const foreign = Object.keys(marked).find((name) => !known.includes(name));
   if (foreign !== undefined) {
@@ -136,8 +142,9 @@ function markedValue(
   const bytes = given.length !== 1 ? undefined : marked[value] === undefined ? bytesOf(given[0]) : textIn(given[0]);
   if (bytes === undefined) report(path, `needs either ${value} with a string, or ${base64} with bytes in base64`);
   const isSecret = marked[secret];
-  if (![undefined, 'true', 'false'].includes(isSecret as string | undefined)) {
-    report([...path, secret], 'write true or false');
+  for (const name of [secret, unchecked]) {
+    if (![undefined, 'true', 'false'].includes(marked[name] as string | undefined))
+      report([...path, name], 'write true or false');
   }
   const number = flagsOf(marked[flags] ?? '0');
   if (number === undefined) report([...path, flags], 'write a whole number below 2^64');
@@ -146,6 +153,7 @@ function markedValue(
     value: bytes,
     secret: isSecret === undefined ? undefined : isSecret === 'true',
     flags: marked[flags] === undefined ? undefined : number,
+    ...(marked[unchecked] === 'true' && { unchecked: true }),
   };
 }
 

@@ -9,6 +9,8 @@ export interface FileKey {
   /** Undefined: not specified in the file. */
   readonly secret?: boolean | undefined;
   readonly flags?: Uint64 | undefined;
+  /** The value is written even if it violates a schema, or is an empty secret. */
+  readonly unchecked?: true;
 }
 
 /** A key with its file position, which is looked up only to report a problem. */

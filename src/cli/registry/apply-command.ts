@@ -131,8 +131,9 @@ function noteOtherNamespace(context: CliContext, objects: readonly { readonly na
 /** Resolves with the exit code. */
 async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<number> {
   // Loaded only here: no other command needs the field checks.
-  const { othersOf, readDeclarations } = await import('../apply/declarations.ts');
+  const { othersOf, readDeclarations, warningsOf } = await import('../apply/declarations.ts');
   const declarations = await readDeclarations(flags.file, context.io, { namespace: context.namespace, ...flags });
+  for (const each of warningsOf(declarations)) context.output.message(`warning: ${formatFileProblem(each)}`);
   const others = othersOf(declarations).map(({ kind, name, namespace }) => ({ kind, namespace, name }));
   if (flags.dryRun) {
     const batches = batchesOf(declarations.instances).map((batch) => batch.map(({ instance }) => instance));

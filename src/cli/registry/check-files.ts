@@ -8,7 +8,7 @@ import { readYaml } from '../../base/text/yaml-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { groupBy } from '../apply/batches.ts';
-import { type Declarations, parseDeclarations, readDeclarations, sections } from '../apply/declarations.ts';
+import { type Declarations, parseDeclarations, readDeclarations, sections, warningsOf } from '../apply/declarations.ts';
 import type { CliIo } from '../context.ts';
 import { instanceFields } from './apply-file.ts';
 
@@ -168,7 +168,7 @@ export async function checkFolder(
   try {
     const warnings: FileProblem[] = [];
     const declarations = await readDeclarations([folder], io, { namespace, onBlank: (each) => warnings.push(each) });
-    return [{ file: folder, ...summaryOf(declarations), warnings }];
+    return [{ file: folder, ...summaryOf(declarations, warnings) }];
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
     return groupBy(error.problems, ({ file }) => file).map((problems) => {
@@ -177,7 +177,8 @@ export async function checkFolder(
   }
 }
 
-function summaryOf({ enforcement, instances, policies, roles, settings }: Declarations): Checked {
+function summaryOf(declarations: Declarations, warnings: readonly FileProblem[] = []): Checked {
+  const { enforcement, instances, policies, roles, settings } = declarations;
   const parts = [
     instances.length > 0 && counted(instances.length, 'instance'),
     policies.length > 0 && counted(policies.length, 'policy', 'policies'),
@@ -185,6 +186,6 @@ function summaryOf({ enforcement, instances, policies, roles, settings }: Declar
     roles.length > 0 && counted(roles.length, 'role'),
     enforcement.length > 0 && 'enforcement',
   ];
-  const content = `${parts.filter(Boolean).join(', ')} for \`rollcall apply\``;
-  return { kind: 'instances', content, problems: [], warnings: [] };
+  const content = `${parts.filter(Boolean).join(', ') || 'nothing'} for \`rollcall apply\``;
+  return { kind: 'instances', content, problems: [], warnings: [...warnings, ...warningsOf(declarations)] };
 }

@@ -389,8 +389,10 @@ export class Access {
         if (permission.or !== undefined && grants.hasAny(who, ...permission.or)) return undefined;
         return grants.hasAny(who, permission.verb, kind) ? undefined : '';
       case 'all':
-      case 'always':
-        return this.may(who, permission.verb, everything) ? undefined : everything;
+      case 'always': {
+        const { target = everything, verb } = permission;
+        return this.may(who, verb, target) ? undefined : target;
+      }
       case 'each': {
         const { verb } = permission;
         // A stream names its services later.

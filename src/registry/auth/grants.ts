@@ -1,4 +1,5 @@
 import type { RecordKind, Role, Rule, Verb } from '../../core/state-machine/tables/access-table.ts';
+import { allRoles } from '../../domain/security/role-rules.ts';
 import type { Grantee } from './identity.ts';
 
 /** Covers every name. */
@@ -78,7 +79,7 @@ function isForEverything({ kind, name, verbs }: Rule): boolean {
 
 /** @param target A name, or a prefix followed by `*`: all matching names must be covered. */
 function covers(pattern: string, target: string): boolean {
-  return pattern.endsWith('*') ? target.startsWith(pattern.slice(0, -1)) : target === pattern;
+  return pattern.endsWith('*') && target !== allRoles ? target.startsWith(pattern.slice(0, -1)) : target === pattern;
 }
 
 /** A pattern comes before all that it covers. */

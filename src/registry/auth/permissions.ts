@@ -19,6 +19,8 @@ export type Permission =
       readonly kind?: RecordKind;
       /** For `some`: another verb and kind that suffice. */
       readonly or?: readonly [Verb, RecordKind];
+      /** For `always`: instead of everything. */
+      readonly target?: string;
       /** For `each`: it applies even while permissions are not enforced. */
       readonly isAlways?: true;
     }

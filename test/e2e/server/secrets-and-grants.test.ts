@@ -132,10 +132,10 @@ describe('the audit log', () => {
 });
 
 it.each(['jwt:https://issuer.test:*', 'jwt:*:alice', 'cert:web-*', 'token:*'])(
-  'a role rejects %s',
+  'a role accepts %s, with a warning',
   async (identity) => {
     const { exitCode, stderr } = await run('role', 'set', 'wild', '--allow', 'read=*', '--for', identity);
-    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('an identity has no wildcard')]);
-    expect((await client.access.roles()).roles.map(({ name }) => name)).not.toContain('wild');
+    expect([exitCode, stderr]).toEqual([0, expect.stringContaining('an identity has no wildcard')]);
+    expect((await client.access.roles()).roles.find(({ name }) => name === 'wild')?.identities).toEqual([identity]);
   },
 );

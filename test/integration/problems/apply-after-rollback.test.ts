@@ -28,6 +28,7 @@ it('undoes the rollback only with --force', async () => {
     const comparing = { client, dropped: [], reason: '', force };
     const [compared] = await comparePolicies(policies, comparing, await readPolicies(client), true);
     const ownership = {
+      source: undefined,
       own: new Map(),
       others: new Map(),
       namespaces: new Set<string>(),

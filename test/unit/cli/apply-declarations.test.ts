@@ -3,7 +3,7 @@ import { FileError, textOf } from '../../../src/base/text/file-text.ts';
 import { othersOf, parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { guardObstacle, hasSameEffect } from '../../../src/cli/apply/guarded-routes.ts';
 import type { Comparing } from '../../../src/cli/apply/comparison.ts';
-import { checkLockOut, compareRoles } from '../../../src/cli/apply/roles.ts';
+import { compareRoles, lockOutOf } from '../../../src/cli/apply/roles.ts';
 import { objectText } from '../../../src/domain/applied.ts';
 import type { Guard } from '../../../src/domain/routing/guarded-route.ts';
 import { readText } from '../../kit/project/project.ts';
@@ -145,7 +145,7 @@ it("counts the caller's groups when it looks for a lock-out", async () => {
   const stored = { roles: before.roles.map(({ role }) => role), enforcement: 'on' } as const;
   const comparing = { dropped: [] } as unknown as Comparing;
   const check = async (identity: string) =>
-    checkLockOut(stored, compareRoles(await roles(identity), comparing, stored, names), names);
+    lockOutOf(stored, compareRoles(await roles(identity), comparing, stored, names), names, 'you');
   await expect(check('user:a@example.com')).resolves.toBeUndefined();
-  await expect(check('group:Ops')).rejects.toThrow('this would lock you out');
+  await expect(check('group:Ops')).resolves.toContain('this would lock you out');
 });

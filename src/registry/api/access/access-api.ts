@@ -63,7 +63,7 @@ const clockSkewMsMax = 600_000;
 /** All roles must fit in one response. */
 const rolesBytesMax = 2 * 1_024 * 1_024;
 
-/** Reads and changes roles, credentials and their enforcement. All calls except `whoAmI` and logins are for administrators. */
+/** Reads and changes roles, credentials and their enforcement. Most calls are for administrators. */
 export class AccessApi {
   readonly logins: LoginApi;
   readonly #replica: Replica;

@@ -16,6 +16,7 @@ import {
   quoted,
 } from '../../../domain/limits/field-checks.ts';
 import { isPersonOrGroup, personProblem } from '../../../domain/security/person-names.ts';
+import { allRoles } from '../../../domain/security/role-rules.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
 import type { CreateTokenRequest, NamedRole, RevokeTokenRequest, WhoAmIRequest } from '../types.ts';
@@ -47,6 +48,8 @@ export function parsePutRole(bytes: Uint8Array): NamedRole {
     rules: rules.map(({ values }, i): Rule => {
       const path = `role.rules[${i}]`;
       const rule = { verbs: verbsOf(joinPath(path, 'verbs'), values.verbs), ...recordsOf(path, values) };
+      if (rule.name === allRoles && rule.verbs.join() !== 'read')
+        throw invalidField(joinPath(path, 'verbs'), `must be only read for ${allRoles}; admin=* may change roles`);
       if (rule.kind === 'service' || !rule.verbs.includes('identify')) return rule;
       throw invalidField(
         joinPath(path, 'verbs'),
@@ -95,9 +98,6 @@ function checkedName(field: string, name: string): string {
 export function checkIdentity(field: string, identity: string): void {
   checkPresent(field, identity);
   checkBytesMax(field, identity, identityBytesMax);
-  if (identity.includes('*')) {
-    throw invalidField(field, `is ${quoted(identity)}, but an identity has no wildcard; name each one in full`);
-  }
   if (isPersonOrGroup(identity)) {
     const problem = personProblem(identity);
     if (problem === undefined) return;
@@ -137,7 +137,7 @@ function recordsOf(
 /** Parses `namespace/service`, or a prefix followed by `*`, and fills in the default namespace. */
 function servicePattern(field: string, text: string): string {
   checkPresent(field, text);
-  if (text === '*') return text;
+  if (text === '*' || text === allRoles) return text;
   const isPrefix = text.endsWith('*');
   const [first = '', second, ...further] = (isPrefix ? text.slice(0, -1) : text).split('/');
   if (further.length > 0) throw invalidField(field, `is ${quoted(text)}, must have at most one "/"`);

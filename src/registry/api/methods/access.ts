@@ -1,3 +1,4 @@
+import { allRoles } from '../../../domain/security/role-rules.ts';
 import type { Role } from '../../../gen/responses.ts';
 import {
   parseCreateToken,
@@ -33,7 +34,7 @@ export const accessMethods: Methods<'Access'> = {
     },
   },
   ListRoles: {
-    permission: { on: 'always', verb: 'admin' },
+    permission: { on: 'always', verb: 'read', target: allRoles },
     errors: ['NO_LEADER'],
     example: {},
     handle: async ({ access }, request, caller) => {

@@ -22,6 +22,7 @@ import {
 import { invalidField } from '../../../domain/errors.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { fitsReserve } from '../../../domain/limits/reserve.ts';
+import { allRoles } from '../../../domain/security/role-rules.ts';
 import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import type { Admission } from '../admission.ts';
@@ -156,7 +157,7 @@ export class SourcesApi {
 
   #sees(caller: Caller, object: ObjectName): boolean {
     const { access } = this.#parts;
-    if (object.kind === 'role') return access.may(caller, 'admin', '*');
+    if (object.kind === 'role') return access.may(caller, 'read', allRoles);
     const kind = object.kind === 'setting' ? 'key' : 'service';
     return access.enforcement !== 'on' || access.may(caller, 'read', targetOf(object), kind);
   }

@@ -155,6 +155,7 @@ function guardOf(
   for (const [i, identity] of reporters.entries()) {
     const field = `route.guard.reporters[${i}]`;
     checkIdentity(field, identity);
+    if (identity.includes('*')) throw invalidField(field, 'has *, but an identity has no wildcard; name each in full');
     if (identity.startsWith('group:')) throw invalidField(field, 'is a group; name the identities of the callers');
   }
   if (steps.length > 0 && !areSteps(steps))

@@ -1,0 +1,238 @@
+// Random states, files and identities: `apply --diff` names what the real run does, and `apply` accepts each dump.
+import { writeFileSync } from 'node:fs';
+import fc from 'fast-check';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
+import { execute } from '../../../src/cli/apply/execution.ts';
+import { Permissions } from '../../../src/cli/apply/permissions.ts';
+import { planOf } from '../../../src/cli/apply/plan.ts';
+import type { JsonFields } from '../../../src/cli/output/json-documents.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { objectText } from '../../../src/domain/applied.ts';
+import { relayIdentityKey, relayKey } from '../../../src/domain/security/relays.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { cases, firstSeed } from '../../kit/project/effort.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { type CliResult, cliWith } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+/** `team` may change neither roles nor rules for callers. */
+const rules = {
+  merge: 'admin=*',
+  other: 'admin=*',
+  team: 'read,register,operate=* --allow read,configure=key:*',
+  review: 'read=* --allow read=key:* --allow read=role:*',
+  reader: 'read=* --allow read=key:*',
+};
+type Who = keyof typeof rules;
+let registry: TestRegistry;
+let client: RollcallClient;
+
+function run(line: string, who?: Who, stdin = ''): Promise<CliResult> {
+  const credential = who === undefined ? [] : ['--token-file', scratch.file(who)];
+  return cliWith(stdin, ...line.trim().split(/ +/), '--server', registry.address, ...credential);
+}
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  client = new RollcallClient({ servers: registry.address });
+  for (const [name, allowed] of Object.entries(rules)) {
+    writeFileSync(scratch.file(name), (await client.access.createToken({ name })).token);
+    await run(`role set ${name} --allow ${allowed} --for token:${name}`);
+  }
+  await client.access.enforce('on');
+});
+afterAll(async () => {
+  client.close();
+  await registry.stop();
+  scratch.remove();
+});
+
+// In files and commands, @ stands for the number of the case, which keeps their objects apart.
+const maybe = <T>(...values: T[]): fc.Arbitrary<T[]> => fc.subarray(values, { maxLength: 1 });
+const instance = (id: string): fc.Arbitrary<object[]> =>
+  maybe<object>(
+    ...[{}, { tags: ['a'] }, { metadata: { [relayKey]: 'loopback', [relayIdentityKey]: 'spiffe://other/a' } }].map(
+      (rest) => ({ service: 'db', id, endpoints: ['m=tcp://127.0.0.1:1'], ...rest }),
+    ),
+  );
+const policy = (key: string, ...values: unknown[]): fc.Arbitrary<object[]> =>
+  maybe<object>(...values.map((value) => ({ service: 'db', [key]: value })));
+const setting = (key: string): fc.Arbitrary<[string, unknown][]> =>
+  maybe<[string, unknown]>([key, '1'], [key, 'two'], [key, { $value: '3', $secret: true }]);
+const flat = <T>(...parts: fc.Arbitrary<T[]>[]): fc.Arbitrary<T[]> => fc.tuple(...parts).map((each) => each.flat());
+const part = (namespace: string): fc.Arbitrary<object> =>
+  fc.record({
+    namespace: fc.constant(namespace),
+    instances: flat(instance('a'), instance('b')),
+    settings: flat(setting('k'), setting('l')).map((pairs) => Object.fromEntries(pairs)),
+    policies: flat(
+      policy('route', { v1: 100 }, { v1: 90, v2: 10 }),
+      policy('warmUp', '90s', 'off'),
+      policy('secure', { trust: 'ca' }, { trust: 'ca', clientCertificate: 'own' }),
+      policy('callers', ...['open', 'report', 'enforce'].map((mode) => ({ mode, allow: ['web'] }))),
+    ),
+  });
+const roles = maybe(...['cert:a', 'cert:*'].map((who) => ({ roles: [{ name: 'r@', allow: ['read=a'], for: [who] }] })));
+const files = fc
+  .tuple(part('a@'), fc.option(part('b@'), { freq: 2 }), roles)
+  .map(([a, b, more]) => [a, ...(b ? [b] : []), ...more].map((each) => JSON.stringify(each)).join('\n---\n'));
+const pruning = '--source git --prune --allow-empty';
+const applying = fc.record({
+  who: fc.constantFrom<Who>('merge', 'merge', 'merge', 'other', 'team'),
+  flags: fc.constantFrom(pruning, pruning, pruning, `${pruning} --force`, '--source git', '--source second', ''),
+  text: files,
+});
+const byHand = fc.subarray(
+  [
+    'config set k 5',
+    'config set l 5 --secret',
+    'config set empty --file /dev/null --secret',
+    'config release k 6 --share 10',
+    'config set .schema {"properties":{"odd":{"type":"integer"}}}',
+    'config set odd x --no-schema',
+    'register db --id b --ttl 1h --endpoint m=tcp://127.0.0.1:1',
+    'role set r@ --allow read=b --for token:*',
+  ],
+  { maxLength: 6 },
+);
+
+/** The content of each object of a case, read without the code of `apply`. */
+async function stateOf(number: number): Promise<Map<string, string>> {
+  const state = new Map<string, string>();
+  const add = (kind: string, namespace: string, name: string, content: unknown): void =>
+    void state.set(objectText({ kind, namespace, name }), JSON.stringify(content));
+  const kinds = { route: 'route', warmUpMs: 'warm-up', tls: 'secure' };
+  const { policies } = await client.listPolicies();
+  for (const namespace of [`a${number}`, `b${number}`]) {
+    const name = { namespace, service: 'db' };
+    for (const each of (await client.discover(name)).instances)
+      add('instance', namespace, `db/${each.id}`, each.incarnation);
+    for (const each of (await client.config.list({ namespace })).entries)
+      add('setting', namespace, each.key, each.version);
+    for (const each of (await client.access.identities.callers(name)).rules)
+      add('callers', namespace, 'db', each.revision);
+    for (const each of policies.filter((one) => one.namespace === namespace))
+      for (const [field, kind] of Object.entries(kinds)) if (field in each) add(kind, namespace, 'db', each.revision);
+  }
+  for (const role of (await client.access.roles()).roles) add('role', '', role.name, role);
+  return state;
+}
+
+type Listed = JsonFields<'rollcall.apply-changes.v1'>['objects'];
+const listedBy = ({ stdout }: CliResult): Listed => (JSON.parse(stdout) as { objects: Listed }).objects;
+const outcomesOf = (objects: Listed): Record<string, string> =>
+  Object.fromEntries(objects.map((each) => [objectText(each), each.outcome]));
+
+it('previews what the real run does, and accepts each dump', { timeout: 600_000 }, async () => {
+  let number = 0;
+  const property = fc.asyncProperty(files, fc.array(applying, { maxLength: 1 }), byHand, applying, async (...given) => {
+    const [first, earlier, lines, last] = given;
+    const own = (text: string): string => text.replaceAll('@', String(number));
+    const apply = ({ flags, text, who }: typeof last, more = ''): Promise<CliResult> =>
+      run(own(`apply -f - -n a@ --output json ${flags} ${more}`), who, own(`settings: { base: x }\n---\n${text}`));
+    number++;
+    for (const each of [{ who: 'merge', flags: `${pruning} --force`, text: first } as const, ...earlier])
+      await apply(each);
+    for (const line of lines) await run(own(`${line} -n a@`));
+
+    const before = await stateOf(number);
+    const [diff, review] = [await apply(last, '--diff'), await apply({ ...last, who: 'review' }, '--diff')];
+    expect(await stateOf(number)).toEqual(before);
+    const real = await apply(last);
+    const after = await stateOf(number);
+    const changed = [...new Set([...before.keys(), ...after.keys()])]
+      .filter((name) => before.get(name) !== after.get(name))
+      .map((name) => [name, before.has(name) ? (after.has(name) ? 'changed' : 'removed') : 'created']);
+    expect(diff.exitCode === 4 || diff.stderr.includes('lacks these permissions')).toBe(real.exitCode === 4);
+    if (real.exitCode === 4) expect([last.who, changed]).toEqual(['team', []]);
+    else {
+      const done = outcomesOf(listedBy(real));
+      const claimed = Object.entries(done).filter(([, outcome]) => outcome !== 'blocked' && outcome !== 'kept');
+      expect(Object.fromEntries(claimed)).toEqual(Object.fromEntries(changed));
+      expect(outcomesOf(listedBy(diff))).toEqual(done);
+      expect(real.exitCode).toBe(Object.values(done).includes('blocked') ? 6 : 0);
+      if (real.exitCode === 6 || changed.length > 0) expect(diff.exitCode).toBe(real.exitCode || 9);
+      // A reviewer cannot know who will run it, so it names the identity on which a removal depends.
+      const isForAnother = (note: string): boolean => note.startsWith('if token:') && !note.includes(last.who);
+      const foreseen = listedBy(review).map((each) => (isForAnother(each.note) ? { ...each, outcome: 'kept' } : each));
+      if (last.who !== 'team' && !JSON.stringify(listedBy(real)).includes('can prune it'))
+        expect([outcomesOf(foreseen as Listed), review.exitCode]).toEqual([done, diff.exitCode]);
+      for (const [name, outcome] of last.who === 'team' ? [] : changed)
+        expect(outcomesOf(listedBy(review))[name ?? '']).toBe(outcome);
+    }
+
+    for (const flags of [own('-n a@ --reveal'), own('-n b@ --output json'), ...(number % 10 === 0 ? [''] : [])]) {
+      const { stdout } = await run(`dump ${flags}`);
+      expect(await run('check -', undefined, stdout)).toMatchObject({ exitCode: 0 });
+      expect(await run('apply -f - --diff', undefined, stdout)).toMatchObject({ exitCode: 0, stdout: '' });
+    }
+  });
+  await fc.assert(property, { seed: firstSeed, numRuns: cases(40), endOnFailure: true });
+});
+
+it('shows a reviewer the removals that only the merge may make', async () => {
+  const apply = `apply -f - -n eu ${pruning}`;
+  const us = 'namespace: us\nsettings: { a: 1 }';
+  await run(apply, 'merge', `settings: { a: 1 }\npolicies: [{ service: db, secure: { trust: ca } }]\n---\n${us}`);
+  const review = await run(`${apply} --diff`, 'reader', 'settings: { a: 1 }');
+  expect([review.exitCode, review.stdout.match(/^\S.*/gm)]).toEqual([
+    9,
+    ['- setting us/a: if token:merge applies these files', '- secure eu/db: if token:merge applies these files'],
+  ]);
+  expect((await run(`${apply} --diff`, 'other', 'settings: { a: 1 }')).exitCode).toBe(9);
+});
+
+it('shows a reviewer the changes of an instance whose headers it may not see', async () => {
+  const apply = `apply -f - -n keyed ${pruning}`;
+  const text = (more: string): string =>
+    `instances: [{ service: db, id: a, endpoints: [m=http://127.0.0.1:1], check: { kind: http${more} } }]`;
+  await run(apply, 'merge', text(', headers: [{ name: X-Key, value: a }]'));
+  expect((await run(`${apply} --diff`, 'reader', text(''))).stdout).toMatch(/^~ instance .*may not see the headers/);
+  expect((await run(`${apply} --diff`, 'reader', 'instances: []')).stdout).toMatch(/^- instance/);
+  await run(apply, 'merge', 'instances: []');
+});
+
+it('shows roles only with read=role:*, which changes none', async () => {
+  const text = 'roles: [{ name: new, allow: [], for: [] }]';
+  const results = [
+    await run('apply -f - --diff', 'reader', text),
+    await run('role list', 'reader'),
+    await run('apply -f - --diff', 'review', text),
+    await run('role list', 'review'),
+    await run('apply -f -', 'review', text),
+    await run('role delete reader', 'review'),
+    await run('role set new --allow admin=role:*'),
+  ];
+  expect(results.map(({ exitCode }) => exitCode)).toEqual([4, 4, 9, 0, 4, 4, 2]);
+  expect(results[0]?.stderr).toContain('read=role:*');
+});
+
+it('warns a reviewer that the merge would lock itself out', async () => {
+  const text = (allow: string): string => `roles: [{ name: other, allow: [${allow}], for: [token:other] }]`;
+  await run('apply -f - --source admins', 'other', text('admin=*'));
+  const { stderr } = await run('apply -f - --source admins --diff', 'review', text('read=*'));
+  expect(stderr).toContain('would lock token:other out');
+});
+
+it('names the source whose object a run without one overwrites', async () => {
+  await run('apply -f - -n owned --source one', 'merge', 'settings: { a: 1 }');
+  const { stdout } = await run('apply -f - -n owned', 'merge', 'settings: { a: 2 }');
+  expect(stdout).toMatch(/^changed .*the source owned\/one/);
+});
+
+it('prunes what a killed run has written, and what it has not reached', async () => {
+  const text = (value: number): string => `settings: { a: ${value} }\npolicies: [{ service: db, warmUp: ${value}m }]`;
+  await run('apply -f - -n killed --source git', undefined, text(1));
+  const declarations = await parseDeclarations(text(2), '-', { namespace: 'killed' });
+  const flags = { source: 'killed/git', prune: false, isDiff: false, force: false, reason: '' };
+  const job = { client, declarations, permissions: await Permissions.of(client), ...flags };
+  const killed = new AbortController();
+  const kill = (): void => {
+    vi.spyOn(client.config.sources, 'setApplied').mockRejectedValueOnce(new Error('killed'));
+    killed.abort();
+  };
+  await expect(execute(job, (await planOf(job)).steps, kill, killed.signal)).rejects.toThrow('interrupted');
+  const { stderr } = await run(`apply -f - -n killed ${pruning}`, undefined, 'instances: []');
+  expect(stderr).toBe('0 created, 0 changed, 2 removed, 0 unchanged\n');
+});
