@@ -116,6 +116,8 @@ export const featureLevels = {
   identities: 10,
   /** Client certificates and company logins can be revoked. */
   revocations: 10,
+  /** A registration keeps the failure of the instance that it replaces, if both are checked alike. */
+  'kept-failures': 11,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;
@@ -127,7 +129,7 @@ export const tablesLevel = 5;
 export const firstLevel = 1;
 
 /** The levels that this build supports. */
-export const supportedLevels: LevelRange = { min: firstLevel, max: 10 };
+export const supportedLevels: LevelRange = { min: firstLevel, max: 11 };
 
 /** The single gate for writing anything that an older build could not read. @param level The cluster's level. */
 export function levelAllows(level: number, feature: Feature): boolean {

@@ -9,9 +9,9 @@ import {
   drainTableName,
   encodeDrainCommand,
 } from '../../../src/core/state-machine/tables/drain-table.ts';
-import type { CommandBody, InstanceCheckResult } from '../../../src/core/state-machine/types.ts';
+import type { CommandBody, InstanceCheckResult, SessionOperation } from '../../../src/core/state-machine/types.ts';
 import { conditionOf, isCallable, metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
-import { Driver, nameOf, register, reload } from '../../kit/support/state-machine/driver.ts';
+import { Driver, nameOf, register, reload, start, write } from '../../kit/support/state-machine/driver.ts';
 
 const web = { namespace: 'default', service: 'web' } as const;
 const all: DrainSelector = { kind: 'all', value: '' };
@@ -78,7 +78,7 @@ describe('check results', () => {
     expect(driver.apply(judge(1, ['b', 2, 3])).result).toMatchObject({ changed: 0 });
   });
 
-  it('survive a spec update, but not a new incarnation', () => {
+  it('survive a spec update, but below feature level 11 not a new incarnation', () => {
     const driver = started('a');
     driver.apply(judge(1, ['a', 1, 2]));
     driver.apply({ kind: 'update', name: nameOf('a'), spec: specOf('a', '2.0'), incarnation: 1 });
@@ -86,6 +86,33 @@ describe('check results', () => {
     expect(metaOf(viewOf(driver, 'a'))).toMatchObject({ modifyRevision: 3, specRevision: 0 });
     driver.apply(register(nameOf('a'), { spec: specOf('a') }));
     expect(conditionOf(viewOf(driver, 'a'))).toBeUndefined();
+  });
+
+  it.each([
+    [11, { tags: ['new'], version: '2' }, '-'],
+    [11, { endpoints: [{ port: 2 }] }, '+'],
+    [11, { check: { kind: 2 } }, '+'],
+    [11, { check: null }, '+'],
+    [11, { moreChecks: [{ kind: 1 }] }, '+'],
+    [10, { tags: ['new'] }, '+'],
+  ])('at feature level %i, after any registration with %j: %s', (level, change, expected) => {
+    const checked = { service: 'web', id: 'a', endpoints: [{ port: 1 }], check: { kind: 1 } };
+    const encoded = (more: object): Uint8Array => rollcall.v1.InstanceSpec.encode({ ...checked, ...more }).finish();
+    const item = { name: nameOf('a'), spec: encoded(change), ifAbsent: false, ifIncarnation: 0, keepEqual: true };
+    const registrations: ((sessionId: number) => CommandBody)[] = [
+      () => register(item.name, { spec: item.spec, lifetime: { kind: 'ttl', ttlMs: 10_000 } }),
+      () => ({ kind: 'batch-register', lifetime: { kind: 'persistent' }, items: [item] }),
+      (sessionId) => write(sessionId, 1, [{ ...start('a'), spec: item.spec } as SessionOperation]),
+    ];
+    for (const registration of registrations) {
+      const driver = started();
+      driver.raiseLevel(level);
+      driver.apply(register(item.name, { spec: encoded({}) }));
+      driver.apply(judge(1, ['a', 1, 2]));
+      const { result } = driver.apply({ kind: 'open-session', ttlMs: 10_000 });
+      driver.apply(registration('sessionId' in result ? result.sessionId : 0));
+      expect([callable(driver), metaOf(viewOf(driver, 'a')).incarnation > 1]).toEqual([expected, true]);
+    }
   });
 
   it('do not block an update by a client that saw the current spec', () => {

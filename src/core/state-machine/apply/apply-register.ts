@@ -9,8 +9,9 @@ import type {
   Lifetime,
   CommandRejection,
 } from '../types.ts';
+import { isCheckedAlike } from '../codecs/checked-alike.ts';
 import type { Health } from '../codecs/condition-codec.ts';
-import { type InstanceMeta, metaOf, specOf } from '../codecs/view-codec.ts';
+import { type InstanceMeta, metaOf, specOf, storedConditionOf } from '../codecs/view-codec.ts';
 import type { Arrival } from './warm-up.ts';
 
 type Register = Extract<CommandBody, { kind: 'register' | 'register-chosen' }>;
@@ -92,7 +93,7 @@ export function startInstance(
     leaseId,
     specRevision: 0,
   };
-  const arena = turn.putInstance(name, spec, meta, health, arrival);
+  const arena = turn.putInstance(name, spec, meta, health ?? (current && keptHealth(turn, name, spec)), arrival);
   const formerLeaseId = current?.leaseId ?? 0;
   if (formerLeaseId === leaseId) return;
   if (leaseId !== 0) turn.leases.attach(leaseId, arena, name.id);
@@ -100,6 +101,14 @@ export function startInstance(
   turn.instanceLost(formerLeaseId, name, revision);
   // An implicit lease, or an ended one that awaits reaping, is deleted with its last instance.
   if (turn.leases.detach(formerLeaseId, arena, name.id)) turn.leaseEnded(formerLeaseId, 0);
+}
+
+/** A registration does not repair an instance: it fails until the same check of the same endpoints passes. */
+function keptHealth(turn: ApplyTurn, name: InstanceName, spec: Uint8Array): Health | undefined {
+  const view = turn.catalog.view(name);
+  const condition = view && storedConditionOf(view);
+  if (view === undefined || !condition?.failure || !turn.allows('kept-failures')) return undefined;
+  return isCheckedAlike(specOf(view), spec) ? condition : undefined;
 }
 
 /** Whether `keepEqual` applies: the instance is persistent and its spec is identical. */
