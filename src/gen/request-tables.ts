@@ -816,13 +816,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const PutConfigRequest = {
     name: 'PutConfigRequest',
-    blank: () => ({ namespace: '', key: '', value: noBytes, flags: 0, secret: false, keep_secret: undefined, if_version: 0, if_absent: false, reason: '', request_id: '' }),
+    blank: () => ({ namespace: '', key: '', value: noBytes, flags: 0, secret: undefined, keep_secret: undefined, if_version: 0, if_absent: false, reason: '', request_id: '' }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
       value: { number: 3, type: 'bytes' },
       flags: { number: 4, type: 'uint64' },
-      secret: { number: 5, type: 'bool' },
+      secret: { number: 5, type: 'bool', present: 'explicit' },
       keep_secret: { number: 10, type: 'bool', present: 'explicit' },
       if_version: { number: 6, type: 'uint64' },
       if_absent: { number: 7, type: 'bool' },
@@ -851,13 +851,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ConfigOperation = {
     name: 'ConfigOperation',
-    blank: () => ({ key: '', delete: false, value: noBytes, flags: 0, secret: false, exact_flags: false, keep_secret: undefined }),
+    blank: () => ({ key: '', delete: false, value: noBytes, flags: 0, secret: undefined, exact_flags: false, keep_secret: undefined }),
     fields: {
       key: { number: 1, type: 'string' },
       delete: { number: 2, type: 'bool' },
       value: { number: 3, type: 'bytes' },
       flags: { number: 4, type: 'uint64', isOpaque: true },
-      secret: { number: 5, type: 'bool' },
+      secret: { number: 5, type: 'bool', present: 'explicit' },
       exact_flags: { number: 6, type: 'bool' },
       keep_secret: { number: 7, type: 'bool', present: 'explicit' },
     },

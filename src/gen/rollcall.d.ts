@@ -9124,7 +9124,7 @@ export namespace rollcall {
             flags: number;
 
             /** PutConfigRequest secret. */
-            secret: boolean;
+            secret?: (boolean|null);
 
             /** PutConfigRequest keepSecret. */
             keepSecret?: (boolean|null);
@@ -9551,7 +9551,7 @@ export namespace rollcall {
             flags: number;
 
             /** ConfigOperation secret. */
-            secret: boolean;
+            secret?: (boolean|null);
 
             /** ConfigOperation exactFlags. */
             exactFlags: boolean;

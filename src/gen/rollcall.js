@@ -13017,7 +13017,7 @@ export const rollcall = $root.rollcall = (() => {
             PutConfigRequest.prototype.key = "";
             PutConfigRequest.prototype.value = $util.newBuffer([]);
             PutConfigRequest.prototype.flags = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            PutConfigRequest.prototype.secret = false;
+            PutConfigRequest.prototype.secret = null;
             PutConfigRequest.prototype.keepSecret = null;
             PutConfigRequest.prototype.ifVersion = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             PutConfigRequest.prototype.ifAbsent = false;
@@ -13025,6 +13025,12 @@ export const rollcall = $root.rollcall = (() => {
             PutConfigRequest.prototype.requestId = "";
 
             let $oneOfFields;
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(PutConfigRequest.prototype, "_secret", {
+                get: $util.oneOfGetter($oneOfFields = ["secret"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
 
             // Virtual OneOf for proto3 optional field
             $Object.defineProperty(PutConfigRequest.prototype, "_keepSecret", {
@@ -13051,7 +13057,7 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(26).bytes(message.value);
                 if (message.flags != null && $Object.hasOwnProperty.call(message, "flags") && (typeof message.flags === "object" ? message.flags.low || message.flags.high : message.flags !== 0))
                     writer.uint32(32).uint64(message.flags);
-                if (message.secret != null && $Object.hasOwnProperty.call(message, "secret") && message.secret !== false)
+                if (message.secret != null && $Object.hasOwnProperty.call(message, "secret"))
                     writer.uint32(40).bool(message.secret);
                 if (message.ifVersion != null && $Object.hasOwnProperty.call(message, "ifVersion") && (typeof message.ifVersion === "object" ? message.ifVersion.low || message.ifVersion.high : message.ifVersion !== 0))
                     writer.uint32(48).uint64(message.ifVersion);
@@ -13135,10 +13141,8 @@ export const rollcall = $root.rollcall = (() => {
                     case 5: {
                             if (wireType !== 0)
                                 break;
-                            if (value = reader.bool())
-                                message.secret = value;
-                            else
-                                delete message.secret;
+                            message.secret = reader.bool();
+                            message._secret = "secret";
                             continue;
                         }
                     case 10: {
@@ -13651,11 +13655,17 @@ export const rollcall = $root.rollcall = (() => {
             ConfigOperation.prototype["delete"] = false;
             ConfigOperation.prototype.value = $util.newBuffer([]);
             ConfigOperation.prototype.flags = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            ConfigOperation.prototype.secret = false;
+            ConfigOperation.prototype.secret = null;
             ConfigOperation.prototype.exactFlags = false;
             ConfigOperation.prototype.keepSecret = null;
 
             let $oneOfFields;
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(ConfigOperation.prototype, "_secret", {
+                get: $util.oneOfGetter($oneOfFields = ["secret"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
 
             // Virtual OneOf for proto3 optional field
             $Object.defineProperty(ConfigOperation.prototype, "_keepSecret", {
@@ -13682,7 +13692,7 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(26).bytes(message.value);
                 if (message.flags != null && $Object.hasOwnProperty.call(message, "flags") && (typeof message.flags === "object" ? message.flags.low || message.flags.high : message.flags !== 0))
                     writer.uint32(32).uint64(message.flags);
-                if (message.secret != null && $Object.hasOwnProperty.call(message, "secret") && message.secret !== false)
+                if (message.secret != null && $Object.hasOwnProperty.call(message, "secret"))
                     writer.uint32(40).bool(message.secret);
                 if (message.exactFlags != null && $Object.hasOwnProperty.call(message, "exactFlags") && message.exactFlags !== false)
                     writer.uint32(48).bool(message.exactFlags);
@@ -13760,10 +13770,8 @@ export const rollcall = $root.rollcall = (() => {
                     case 5: {
                             if (wireType !== 0)
                                 break;
-                            if (value = reader.bool())
-                                message.secret = value;
-                            else
-                                delete message.secret;
+                            message.secret = reader.bool();
+                            message._secret = "secret";
                             continue;
                         }
                     case 6: {

@@ -58,6 +58,12 @@ describe('a secret key', () => {
     ['a transaction by HTTP', true, (key) => http('/api/v1/config/txn', 'POST', { then: [{ key, value }] })],
     ["a put by Consul's API", true, (key) => http(`/v1/kv/${key}`, 'PUT', 'new')],
     ['`secret: false`', false, (key) => client.config.put(key, 'new', { secret: false })],
+    ['`"secret": false` by HTTP', false, (key) => http('/api/v1/config/put', 'POST', { key, value, secret: false })],
+    [
+      '`"secret": false` in a transaction by HTTP',
+      false,
+      (key) => http('/api/v1/config/txn', 'POST', { then: [{ key, value, secret: false }] }),
+    ],
     ['--no-secret', false, (key) => run('config', 'set', key, 'new', '--no-secret')],
     [
       'the request of a released --no-secret',

@@ -509,7 +509,7 @@ type PutConfigRequest struct {
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Flags         uint64                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
-	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`
+	Secret        *bool                  `protobuf:"varint,5,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
 	KeepSecret    *bool                  `protobuf:"varint,10,opt,name=keep_secret,json=keepSecret,proto3,oneof" json:"keep_secret,omitempty"`
 	IfVersion     uint64                 `protobuf:"varint,6,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	IfAbsent      bool                   `protobuf:"varint,7,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
@@ -578,8 +578,8 @@ func (x *PutConfigRequest) GetFlags() uint64 {
 }
 
 func (x *PutConfigRequest) GetSecret() bool {
-	if x != nil {
-		return x.Secret
+	if x != nil && x.Secret != nil {
+		return *x.Secret
 	}
 	return false
 }
@@ -865,7 +865,7 @@ type ConfigOperation struct {
 	Delete        bool                   `protobuf:"varint,2,opt,name=delete,proto3" json:"delete,omitempty"`
 	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Flags         uint64                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
-	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`
+	Secret        *bool                  `protobuf:"varint,5,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
 	ExactFlags    bool                   `protobuf:"varint,6,opt,name=exact_flags,json=exactFlags,proto3" json:"exact_flags,omitempty"`
 	KeepSecret    *bool                  `protobuf:"varint,7,opt,name=keep_secret,json=keepSecret,proto3,oneof" json:"keep_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -931,8 +931,8 @@ func (x *ConfigOperation) GetFlags() uint64 {
 }
 
 func (x *ConfigOperation) GetSecret() bool {
-	if x != nil {
-		return x.Secret
+	if x != nil && x.Secret != nil {
+		return *x.Secret
 	}
 	return false
 }
@@ -1554,22 +1554,23 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\x12ListConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x128\n" +
 	"\aentries\x18\x02 \x03(\v2\x1e.rollcall.goclient.ConfigEntryR\aentries\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xaf\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xbf\x02\n" +
 	"\x10PutConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x14\n" +
-	"\x05flags\x18\x04 \x01(\x04R\x05flags\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\bR\x06secret\x12$\n" +
+	"\x05flags\x18\x04 \x01(\x04R\x05flags\x12\x1b\n" +
+	"\x06secret\x18\x05 \x01(\bH\x00R\x06secret\x88\x01\x01\x12$\n" +
 	"\vkeep_secret\x18\n" +
-	" \x01(\bH\x00R\n" +
+	" \x01(\bH\x01R\n" +
 	"keepSecret\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\x06 \x01(\x04R\tifVersion\x12\x1b\n" +
 	"\tif_absent\x18\a \x01(\bR\bifAbsent\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\t \x01(\tR\trequestIdB\x0e\n" +
+	"request_id\x18\t \x01(\tR\trequestIdB\t\n" +
+	"\a_secretB\x0e\n" +
 	"\f_keep_secret\"\x82\x01\n" +
 	"\x11PutConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x18\n" +
@@ -1588,17 +1589,18 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\aexisted\x18\x02 \x01(\bR\aexisted\">\n" +
 	"\x10ConfigComparison\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xd6\x01\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe6\x01\n" +
 	"\x0fConfigOperation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06delete\x18\x02 \x01(\bR\x06delete\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x14\n" +
-	"\x05flags\x18\x04 \x01(\x04R\x05flags\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\bR\x06secret\x12\x1f\n" +
+	"\x05flags\x18\x04 \x01(\x04R\x05flags\x12\x1b\n" +
+	"\x06secret\x18\x05 \x01(\bH\x00R\x06secret\x88\x01\x01\x12\x1f\n" +
 	"\vexact_flags\x18\x06 \x01(\bR\n" +
 	"exactFlags\x12$\n" +
-	"\vkeep_secret\x18\a \x01(\bH\x00R\n" +
-	"keepSecret\x88\x01\x01B\x0e\n" +
+	"\vkeep_secret\x18\a \x01(\bH\x01R\n" +
+	"keepSecret\x88\x01\x01B\t\n" +
+	"\a_secretB\x0e\n" +
 	"\f_keep_secret\"\xa0\x02\n" +
 	"\x10TxnConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12=\n" +

@@ -19,7 +19,7 @@ async def put(engine: Engine, key: str, value: str, secret: bool, reason: str) -
         namespace=engine.config.namespace,
         key=text("key", key),
         value=value.encode(),
-        secret=secret,
+        secret=secret or None,  # False would make a secret key plain.
         reason=text("reason", reason),
         request_id=secrets.token_hex(12),
     )

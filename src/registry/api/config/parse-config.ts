@@ -124,7 +124,7 @@ function secrecyOf(
   { keep_secret: keep, secret }: Pick<Operation['values'], 'keep_secret' | 'secret'>,
   hasRead: boolean,
 ): Secrecy {
-  return secret || ((keep ?? !hasRead) && 'keep');
+  return secret || ((keep ?? (secret === undefined && !hasRead)) && 'keep');
 }
 
 function operationsOf(
