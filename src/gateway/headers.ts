@@ -2,10 +2,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { ResolvedEndpoint } from '../client/types.ts';
 import type { Network } from '../daemon/net/targets.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
+import { type Headers, headersOf, type RawHeaders, withSingletons } from './header-fields.ts';
 import { externalUrlOf } from './listener/proxies.ts';
-
-/** By lower-case names. */
-export type Headers = Record<string, string | string[] | undefined>;
 
 /** The header with the caller's token; never forwarded. */
 export const tokenHeader = 'rollcall-token';
@@ -21,7 +19,6 @@ export const hopByHop: ReadonlySet<string> = new Set([
   'proxy-authorization',
   'proxy-connection',
   'te',
-  'trailer',
   'transfer-encoding',
   'upgrade',
 ]);
@@ -35,26 +32,27 @@ const notForwarded: ReadonlySet<string> = new Set([
   'via',
   'x-forwarded-for',
   'x-forwarded-host',
+  'x-forwarded-prefix',
   'x-forwarded-proto',
 ]);
 
 /** Removes hop-by-hop headers. */
-export function endToEnd(headers: IncomingHttpHeaders): Headers {
-  return without(hopByHop, headers);
+export function endToEnd(raw: RawHeaders): Headers {
+  return without(hopByHop, raw);
 }
 
-function without(dropped: ReadonlySet<string>, headers: IncomingHttpHeaders): Headers {
+function without(dropped: ReadonlySet<string>, raw: RawHeaders): Headers {
+  const headers = headersOf(raw);
   const named = connectionOptions(headers);
-  const kept: Headers = {};
   for (const name of Object.keys(headers)) {
     // Also drop HTTP/2 pseudo-headers.
-    if (!dropped.has(name) && !named.includes(name) && !name.startsWith(':')) kept[name] = headers[name];
+    if (dropped.has(name) || named.includes(name) || name.startsWith(':')) delete headers[name];
   }
-  return kept;
+  return headers;
 }
 
 /** Headers that `Connection` names belong to the connection as well. */
-function connectionOptions({ connection }: IncomingHttpHeaders): readonly string[] {
+function connectionOptions({ connection }: Headers): readonly string[] {
   if (connection === undefined) return [];
   // Instances may send the header twice.
   return [connection].flat().flatMap((each) => each.split(',').map((name) => name.trim().toLowerCase()));
@@ -79,8 +77,12 @@ export function headersFor(
   { address, port }: Pick<ResolvedEndpoint, 'address' | 'port'>,
   { host: ownHost, isSecure, prefix, pseudonym, trustedProxies }: Forwarded,
 ): Headers {
-  const headers = without(notForwarded, request.headers);
-  const { via, 'x-forwarded-for': callers } = request.headers;
+  const headers = withSingletons(without(notForwarded, request.rawHeaders));
+  const { traceparent, tracestate, via, 'x-forwarded-for': callers } = request.headers;
+  // HTTP/2 may split cookies, but HTTP/1.1 may not.
+  if (Array.isArray(headers['cookie'])) headers['cookie'] = headers['cookie'].join('; ');
+  // The gateway's span has replaced the caller's.
+  if (traceparent !== headers['traceparent']) Object.assign(headers, { traceparent }, tracestate && { tracestate });
   const { remoteAddress = '' } = request.socket;
   const outside = externalUrlOf(request.headers, remoteAddress, trustedProxies);
   const outsideHost = outside.host ?? request.headers.host;
@@ -91,6 +93,13 @@ export function headersFor(
   headers['x-forwarded-prefix'] = (outside.prefix ?? '') + prefix;
   if (outsideHost !== undefined) headers['x-forwarded-host'] = outsideHost;
   return headers;
+}
+
+/** The trailers of the upstream request. They must not bring back what the gateway removes from the headers. */
+export function trailersFor({ rawTrailers }: IncomingMessage): Headers {
+  const trailers = without(notForwarded, rawTrailers);
+  delete trailers['content-length'];
+  return trailers;
 }
 
 /** Which clusters a call may go to. */

@@ -88,6 +88,7 @@ export class InstanceConnection {
     this.#socket = tls ? connectSecurely({ socket, host, ...name, ...tls, ALPNProtocols: ['h2'] }) : socket;
     const session = (this.#session = speakHttp2(`${tls ? 'https' : 'http'}://${this.address}`, {
       createConnection: () => this.#socket,
+      maxHeaderListPairs: http2Limits.fieldsMax,
       settings: { enablePush: false, initialWindowSize: http2Limits.streamWindowBytes },
     }));
     const late = setConnectTimer(clock, session);

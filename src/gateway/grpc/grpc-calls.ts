@@ -8,6 +8,7 @@ import { Attempts } from '../../client/resolve/attempts.ts';
 import { parseLoad, trailerKey } from '../../client/grpc-js/load-trailer.ts';
 import { faultCodes, isRejection } from '../../client/grpc-js/observed-picker.ts';
 import type { PickedEndpoint, PickOptions } from '../../client/resolve/resolver-types.ts';
+import { forHttp2, headersOf, type RawHeaders } from '../header-fields.ts';
 import { type InstanceConnection, InstanceConnections } from '../instance-connections.ts';
 import { InstanceProblem, Problem } from '../problem.ts';
 import { statusIn } from './grpc-status.ts';
@@ -155,14 +156,14 @@ export class GrpcResponse {
   constructor(stream: ClientHttp2Stream, connection: InstanceConnection) {
     this.stream = stream;
     this.begun = new Promise((resolve) => {
-      stream.once('response', (headers: IncomingHttpHeaders, flags: number, raw: readonly string[] = []) => {
-        this.headers = metadataOf(headers, raw);
+      stream.once('response', (_headers: IncomingHttpHeaders, flags: number, raw: readonly string[] = []) => {
+        this.headers = metadataOf(raw);
         if ((flags & NGHTTP2_FLAG_END_STREAM) !== 0) this.trailers = this.headers;
         resolve();
       });
     });
-    stream.once('trailers', (headers: IncomingHttpHeaders, _flags: number, raw: readonly string[] = []) => {
-      this.trailers = metadataOf(headers, raw);
+    stream.once('trailers', (_headers: IncomingHttpHeaders, _flags: number, raw: readonly string[] = []) => {
+      this.trailers = metadataOf(raw);
     });
     stream.on('error', () => undefined);
     this.ended = new Promise((resolve) => {
@@ -182,16 +183,8 @@ export class GrpcResponse {
 }
 
 /** Preserves repeated metadata entries. Node joins them, which clients in other languages would notice. */
-export function metadataOf(headers: IncomingHttpHeaders, raw: readonly string[]): OutgoingHttpHeaders {
-  const metadata: OutgoingHttpHeaders = {};
-  for (let i = 0; i < raw.length; i += 2) {
-    const [name = '', value = ''] = [raw[i], raw[i + 1]];
-    const before = metadata[name];
-    if (before === undefined) metadata[name] = value;
-    // For some headers, Node keeps only the first value and cannot send a second.
-    else if (before !== headers[name]) metadata[name] = [before, value].flat() as string[];
-  }
-  return metadata;
+export function metadataOf(raw: RawHeaders): OutgoingHttpHeaders {
+  return forHttp2(headersOf(raw));
 }
 
 /** A caller's request stream. Its start is buffered for retries until an instance responds. */

@@ -91,7 +91,7 @@ export class GrpcProxy {
     raw: readonly string[],
     { session }: ServerHttp2Stream,
   ): OutgoingHttpHeaders {
-    const metadata = metadataOf(headers, raw);
+    const metadata = metadataOf(raw);
     for (const name of own) delete metadata[name];
     // Services use it to tell whether the caller understands trailers.
     for (const name of hopByHop) if (name !== 'te') delete metadata[name];

@@ -1,4 +1,4 @@
-import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Dispatcher } from 'undici';
 import type { HttpCall } from './http-call.ts';
 import { isClientError, isIdempotent, isUnavailable } from '../../domain/balance/retries.ts';
@@ -7,9 +7,11 @@ import { callFailure } from '../../domain/call-failure.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
-import { endToEnd, type Headers } from '../headers.ts';
+import { forHttp1, forHttp2, type Headers, type RawHeaders } from '../header-fields.ts';
+import { endToEnd } from '../headers.ts';
 import { endConnectionAfter } from '../../daemon/http/early-response.ts';
-import { InstanceProblem, timeoutError, type Problem } from '../problem.ts';
+import { InstanceProblem, Problem, timeoutError } from '../problem.ts';
+import { flushHead, rawOf, writeHead } from './response-head.ts';
 
 /** `stale`: the instance closed an idle connection as the request was sent, which does not count as a failure. */
 export type Outcome = 'answered' | 'again' | 'stale';
@@ -77,15 +79,15 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   onResponseStart(
-    _upstream: Dispatcher.DispatchController,
+    upstream: Dispatcher.DispatchController,
     status: number,
     headers: IncomingHttpHeaders,
-    text?: string,
+    text: string = '',
   ): void {
     // Ignore interim responses.
     if (status < 200) return;
     this.#late?.cancel();
-    const { call, clock, mayRetry, resolve, server } = this.#options;
+    const { call, clock, mayRetry, reject, resolve, server } = this.#options;
     const { request, response } = call;
     const failed = isUnavailable(status);
     this.#status = status;
@@ -95,15 +97,21 @@ export class Attempt implements Dispatcher.DispatchHandler {
       resolve('again');
       return;
     }
-    this.#failed = failed;
-    server.responded?.();
     const isLast = !response.shouldKeepAlive || /\bclose\b/i.test(String(headers.connection));
     if (isLast) endConnectionAfter({ request, response, clock });
-    // HTTP/2 has no reason phrase.
-    response.writeHead(status, request.httpVersionMajor === 1 ? text : undefined, this.#responseHeaders(headers));
+    const raw = rawOf(upstream.rawHeaders);
+    try {
+      writeHead(response, { status, text, headers: this.#responseHeaders(raw), raw });
+    } catch (error) {
+      this.#end(failed);
+      reject(new Problem(502, `the response of ${call.service.name} cannot be passed on: ${(error as Error).message}`));
+      return;
+    }
+    this.#failed = failed;
+    server.responded?.();
     // Most bodies arrive with their headers, so save a write. But flush for a stream that starts idle.
     setImmediate(() => {
-      if (!this.#hasBody && !response.writableEnded) response.flushHeaders();
+      if (!this.#hasBody && !response.writableEnded && !response.destroyed) flushHead(response);
     });
   }
 
@@ -113,13 +121,14 @@ export class Attempt implements Dispatcher.DispatchHandler {
     return server.protocol !== gatewayProtocol && isRepeatable(call.request);
   }
 
-  #responseHeaders(given: IncomingHttpHeaders): Headers {
+  #responseHeaders(given: RawHeaders): Headers {
     const { call, sent } = this.#options;
     const headers = endToEnd(given);
     const { location, vary } = headers;
     if (typeof location === 'string') headers['location'] = throughGateway(location, sent, call.isServed);
     // Merge, or the gateway's own Vary header would be overwritten.
-    if (vary !== undefined) headers['vary'] = [vary, call.response.getHeader('vary') ?? []].flat().join(', ');
+    const ownVary = call.response.getHeader('vary');
+    if (vary !== undefined && ownVary !== undefined) headers['vary'] = [vary, ownVary].flat().join(', ');
     return headers;
   }
 
@@ -133,10 +142,14 @@ export class Attempt implements Dispatcher.DispatchHandler {
     response.once('drain', () => upstream.resume());
   }
 
-  onResponseEnd(_upstream: Dispatcher.DispatchController, trailers: IncomingHttpHeaders): void {
+  onResponseEnd(upstream: Dispatcher.DispatchController): void {
     if (this.#isOver) return;
-    const { response } = this.#options.call;
-    if (Object.keys(trailers).length > 0) response.addTrailers(trailers as OutgoingHttpHeaders);
+    const { request, response } = this.#options.call;
+    const raw = rawOf(upstream.rawTrailers);
+    if (raw.length > 0) {
+      const trailers = endToEnd(raw);
+      response.addTrailers(request.httpVersionMajor === 1 ? forHttp1(trailers, raw) : forHttp2(trailers));
+    }
     response.end();
   }
 

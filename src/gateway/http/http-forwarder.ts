@@ -8,9 +8,11 @@ import { Attempts } from '../../client/resolve/attempts.ts';
 import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import { headersFor, reachOf } from '../headers.ts';
+import { fieldLines, forHttp1 } from '../header-fields.ts';
+import { headersFor, reachOf, trailersFor } from '../headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
 import { type InstanceTls, instanceTls } from './instance-tls.ts';
+import { sendTrailers } from './request-trailers.ts';
 
 /** Attempts have their own timeout, and bodies have none. */
 const noTimeouts = { headersTimeout: 0, bodyTimeout: 0 };
@@ -65,9 +67,11 @@ export class HttpForwarder {
     const { method = 'GET' } = request;
     const { address: host, port, protocol } = server;
     const hop = call.service.findHop?.(server, call.service.name);
-    const headers = hop
+    const sent = hop
       ? { ...headersFor(request, server, { ...call, host: '' }), ...hop.headers }
       : headersFor(request, server, call);
+    if (request.headers['transfer-encoding'] !== undefined) sent['content-length'] = undefined;
+    const headers = forHttp1(sent, request.rawHeaders);
     const origin = `${protocol === 'https' || hop ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
     const { name } = call.service;
     const tls = protocol === 'https' && !hop ? instanceTls(name, call) : undefined;
@@ -78,7 +82,7 @@ export class HttpForwarder {
       const attempt = new Attempt({
         call,
         server,
-        sent: headers,
+        sent,
         clock: this.#clock,
         mayRetry,
         takeNew: this.#takeNew,
@@ -103,17 +107,26 @@ export class HttpForwarder {
 }
 
 /** Reads the body only once connected, so that a failed connection can be retried on another instance. */
-async function* bodyOf(request: IncomingMessage, attempt: Attempt): AsyncIterable<Buffer> {
-  try {
-    attempt.awaitCaller();
-    for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-      attempt.awaitInstance();
-      yield part;
+function bodyOf(request: IncomingMessage, attempt: Attempt): AsyncIterable<Buffer> {
+  const body = parts();
+  return body;
+
+  async function* parts(): AsyncIterable<Buffer> {
+    let isEmpty = true;
+    try {
       attempt.awaitCaller();
+      for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        attempt.awaitInstance();
+        isEmpty &&= part.length === 0;
+        yield part;
+        attempt.awaitCaller();
+      }
+      attempt.awaitInstance();
+      const { rawTrailers } = request;
+      if (rawTrailers.length > 0) sendTrailers(body, fieldLines(trailersFor(request), rawTrailers), isEmpty);
+    } finally {
+      // After an early response, drain the body so that the next request can be read.
+      request.resume();
     }
-    attempt.awaitInstance();
-  } finally {
-    // After an early response, drain the body so that the next request can be read.
-    request.resume();
   }
 }

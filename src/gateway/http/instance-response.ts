@@ -1,10 +1,11 @@
-import { type IncomingMessage, request as sendPlainly } from 'node:http';
+import { type ClientRequest, type IncomingMessage, request as sendPlainly } from 'node:http';
 import { request as sendSecurely } from 'node:https';
 import type { Clock } from '../../base/clock.ts';
 import type { CalledEndpoint } from '../../client/identity/mutual-tls.ts';
 import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { whenConnected } from '../connected.ts';
-import { type Forwarded, type Headers, headersFor } from '../headers.ts';
+import { forHttp1, type Headers } from '../header-fields.ts';
+import { type Forwarded, headersFor } from '../headers.ts';
 import { httpOptions, instanceTls } from './instance-tls.ts';
 
 /** An instance's response, whose body may still be streaming. */
@@ -31,14 +32,14 @@ export function overHttp(service: string, call: SharedCall, clock: Clock): Prepa
   const { method = 'GET' } = request;
   const send = (endpoint: CalledEndpoint, body: Buffer, signal: AbortSignal): Promise<StreamingResponse> => {
     const { address: host, port, protocol, tls: mutual } = endpoint;
-    const headers = headersWith(body, headersFor(request, endpoint, call));
+    const headers = forHttp1(headersWith(body, headersFor(request, endpoint, call)), request.rawHeaders);
     // Use a new connection: an idle one may be closing, and this request cannot be retried elsewhere.
     const own = { setHost: false, agent: false, maxHeaderSize: answerHeadBytesMax } as const;
     const options = { ...own, host, port, method, path, headers, signal };
     return new Promise((resolve, reject) => {
       const tls = mutual ? httpOptions(mutual) : protocol === 'https' && instanceTls(service, call);
       const upstream = tls ? sendSecurely({ ...options, ...tls }) : sendPlainly(options);
-      whenConnected(upstream, clock, () => upstream.end(body), mutual !== undefined);
+      whenConnected(upstream, clock, () => endWith(upstream, body), mutual !== undefined);
       upstream.on('error', reject);
       upstream.once('response', (response) => {
         // The reader of the body gets this error as well.
@@ -49,6 +50,12 @@ export function overHttp(service: string, call: SharedCall, clock: Clock): Prepa
     });
   };
   return (body, signal) => Promise.resolve((endpoint) => send(endpoint, body, signal));
+}
+
+/** With `end(body)`, Node would know the length early, and decode Content-Disposition; see `forHttp1`. */
+export function endWith(upstream: ClientRequest, body: Buffer): void {
+  if (body.length > 0) upstream.write(body);
+  upstream.end();
 }
 
 async function* bodyOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
@@ -62,6 +69,7 @@ async function* bodyOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
 function headersWith(body: Buffer, headers: Headers): Headers {
   // The responses are embedded in one JSON document.
   headers['accept-encoding'] = 'identity';
+  delete headers['trailer'];
   if (body.length > 0) headers['content-length'] = `${body.length}`;
   return headers;
 }

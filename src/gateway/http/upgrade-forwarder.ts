@@ -1,4 +1,4 @@
-import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, request as sendPlainly } from 'node:http';
+import { type ClientRequest, type IncomingMessage, request as sendPlainly } from 'node:http';
 import { request as sendSecurely } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { CalledService } from './http-call.ts';
@@ -10,8 +10,10 @@ import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { whenConnected } from '../connected.ts';
+import { fieldLines, forHttp1, type Headers } from '../header-fields.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
 import { InstanceProblem, timeoutError, Problem } from '../problem.ts';
+import { endWith } from './instance-response.ts';
 import { httpOptions, instanceTls } from './instance-tls.ts';
 import { bodyLimits } from './request-body.ts';
 
@@ -87,7 +89,8 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
   const { method, headers: requestHeaders } = request;
   const hop = service.findHop?.(server, service.name);
   const own = { ...headersFor(request, server, hop ? { ...call, host: '' } : call), ...hop?.headers };
-  const headers = { ...own, connection: 'Upgrade', upgrade: requestHeaders.upgrade ?? '' };
+  const switching = { ...own, trailer: undefined, connection: 'Upgrade', upgrade: requestHeaders.upgrade ?? '' };
+  const headers = forHttp1(switching, request.rawHeaders);
   const { address: host, port, protocol } = server;
   const mutual = hop ? undefined : server.tls;
   const send = protocol === 'https' || hop || mutual ? sendSecurely : sendPlainly;
@@ -95,10 +98,11 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
     const options = { host, port, method, path, headers, setHost: false, agent: false } as const;
     const tls = hop ? hop.ca && { ca: hop.ca } : mutual ? httpOptions(mutual) : instanceTls(service.name, call);
     const upstream = send({ ...options, ...tls, maxHeaderSize: answerHeadBytesMax });
+    upstream.maxHeadersCount = 0;
     let [wasSent, isLate] = [false, false];
     const begin = (): void => {
       wasSent = true;
-      upstream.setTimeout(service.timeoutMs).end(body);
+      endWith(upstream.setTimeout(service.timeoutMs), body);
     };
     whenConnected(upstream, clock, begin, mutual !== undefined);
     const left = (): void => void upstream.destroy();
@@ -127,18 +131,14 @@ function relayResponse(upstream: ClientRequest, socket: Duplex, ended: (status: 
   // The instance declined the upgrade; forward its response.
   upstream.once('response', (response) => {
     upstream.setTimeout(0);
-    socket.write(statusAndHeaders(response, { connection: 'close' }), 'latin1');
+    socket.write(statusAndHeaders(response, { connection: 'close', trailer: undefined }), 'latin1');
     response.pipe(socket);
     socket.once('close', () => ended(response.statusCode ?? 502));
   });
 }
 
-function statusAndHeaders(response: IncomingMessage, own: OutgoingHttpHeaders): string {
-  const { statusCode = 502, statusMessage = '' } = response;
-  const lines = Object.entries({ ...endToEnd(response.headers), ...own }).flatMap(([name, value]) =>
-    [value ?? []].flat().map((each) => `${name}: ${each}`),
-  );
-  return [`HTTP/1.1 ${statusCode} ${statusMessage}`, ...lines, '', ''].join('\r\n');
+function statusAndHeaders({ rawHeaders, statusCode = 502, statusMessage = '' }: IncomingMessage, own: Headers): string {
+  return `HTTP/1.1 ${statusCode} ${statusMessage}\r\n${fieldLines({ ...endToEnd(rawHeaders), ...own }, rawHeaders)}`;
 }
 
 /** Whatever ends one side ends the other. */

@@ -121,6 +121,8 @@ export class GatewayServer {
       keepAliveInitialDelay: silentMsMax,
     });
     this.server.maxConnections = connectionsMax;
+    // Node would drop further headers silently. Their size is limited anyway.
+    this.server.maxHeadersCount = 0;
     this.#serve = must(this.server.listeners('connection')[0], 'an HTTP server that accepts connections');
     this.server.on('request', (request, response) => void this.#respond(request, response));
     this.server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));

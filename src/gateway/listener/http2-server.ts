@@ -14,6 +14,8 @@ import { gatewayLimits } from './gateway-server.ts';
 export const http2Limits = {
   /** Concurrent calls per connection. Advertised to clients, which queue further calls. */
   streamsMax: 256,
+  /** HTTP/2 counts 32 bytes for each field, so no more fit into `headerBytesMax`. Node's default is 128. */
+  fieldsMax: 1024,
   /** The memory limit per connection, MB (10^6). */
   sessionMemoryMb: 32,
   /** Flow control windows, per connection and per stream. */
@@ -39,6 +41,7 @@ export function createHttp2Server({ clock, http1, onGrpc }: Http2ServerOptions):
   const { connectionWindowBytes, sessionMemoryMb, streamsMax, streamWindowBytes } = http2Limits;
   const server = createServer({
     maxSessionMemory: sessionMemoryMb,
+    maxHeaderListPairs: http2Limits.fieldsMax,
     settings: {
       maxConcurrentStreams: streamsMax,
       maxHeaderListSize: gatewayLimits.headerBytesMax,
@@ -84,7 +87,9 @@ function asHttp1(
   raw: readonly string[],
 ): [IncomingMessage, ServerResponse] {
   const { ':authority': host = '' } = headers;
-  const hasLength = stream.endAfterHeaders || headers['content-length'] !== undefined;
+  // HTTP/2 allows trailers after a body with a length, but HTTP/1.1 does not.
+  const hasLength =
+    stream.endAfterHeaders || (headers['content-length'] !== undefined && headers.trailer === undefined);
   const both = { host, ...headers, ...(hasLength ? {} : { 'transfer-encoding': 'chunked' }) };
   const request = new Http2ServerRequest(stream, both, {}, raw);
   const response = new Http2ServerResponse(stream);

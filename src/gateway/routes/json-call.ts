@@ -19,6 +19,7 @@ import { dispatchLimits } from '../dispatcher.ts';
 import { errorDetails } from '../grpc/error-details.ts';
 import type { GrpcResponse, GrpcCalls } from '../grpc/grpc-calls.ts';
 import { detailsIn, type GrpcStatus, statusIn } from '../grpc/grpc-status.ts';
+import { forHttp2 } from '../header-fields.ts';
 import { headersFor } from '../headers.ts';
 import type { StreamingResponse, SharedCall } from '../http/instance-response.ts';
 import { Problem } from '../problem.ts';
@@ -28,7 +29,7 @@ import { bodyText } from '../http/request-body.ts';
 import type { ServiceTypes } from '../grpc/service-types.ts';
 
 /** HTTP headers that are not forwarded as gRPC metadata. */
-const httpOnly = ['host', 'accept', 'accept-encoding', 'content-encoding', 'content-length', 'content-type'];
+const httpOnly = ['host', 'accept', 'accept-encoding', 'content-encoding', 'content-length', 'content-type', 'trailer'];
 
 /** A JSON request, independent of where its response goes. */
 export interface JsonRequest extends SharedCall {
@@ -218,7 +219,7 @@ function decoded({ output }: DescMethod, message: Buffer, registry: FileRegistry
 }
 
 function metadataFor(call: SharedCall): OutgoingHttpHeaders {
-  const headers = headersFor(call.request, { address: '', port: 0 }, call);
+  const headers = forHttp2(headersFor(call.request, { address: '', port: 0 }, call));
   for (const name of httpOnly) delete headers[name];
   return { ...headers, 'content-type': 'application/grpc', te: 'trailers' };
 }
