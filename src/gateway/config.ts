@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { policies } from '../domain/balance/balancer.ts';
 import { listOf } from '../base/checked-list.ts';
 import { FileError } from '../base/text/file-text.ts';
+import { isNamespace, isService } from '../client/input-checks.ts';
 import { problemsOf, readConfigText, readGroup } from '../daemon/config/config-document.ts';
 import {
   choice,
@@ -78,7 +79,7 @@ export const gatewaySchema = z.strictObject({
   services: z.record(
     z.string(),
     z.strictObject({
-      namespace: z.string().default('default'),
+      namespace: z.string().refine(isNamespace, 'write at most 128 of a-z, 0-9, "-" and "."').default('default'),
       policy: choice(['auto', ...policies.filter((each) => each !== 'consistent-hash')] as const).default('auto'),
       zone: z.string().default(''),
       timeoutMs: wholeNumber(1, 3_600_000, 'ms').default(30_000),
@@ -153,6 +154,11 @@ export function gatewayConfigOf(
     return [name, { tokenFile: absolute(remote.tokenFile), ca: absolute(remote.ca) }] as const;
   });
   const services = Object.entries(config.services).map(([name, service]) => {
+    if (!isService(name))
+      reject(
+        ['services', name],
+        'is not a service name; name each service, with at most 128 of a-z, 0-9, "-", "." and "_"',
+      );
     return [name, { ...service, protoFiles: service.protoFiles.map(absolute) }] as const;
   });
   return {

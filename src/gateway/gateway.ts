@@ -1,14 +1,11 @@
-import type { FileRegistry } from '@bufbuild/protobuf';
 import type { EventEmitter } from 'node:events';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { RetryBudget } from '../domain/balance/retries.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
-import { FileError } from '../base/text/file-text.ts';
 import type { Random } from '../base/random.ts';
-import { environmentValue } from '../base/system-environment.ts';
-import { RollcallClient } from '../client/client.ts';
+import type { RollcallClient } from '../client/client.ts';
 import { clientLimits } from '../client/limits.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import { HttpServer } from '../daemon/http/http-server.ts';
@@ -28,9 +25,10 @@ import { GrpcCalls } from './grpc/grpc-calls.ts';
 import type { GrpcJson } from './grpc/grpc-json.ts';
 import { GrpcProxy } from './grpc/grpc-proxy.ts';
 import { createHttp2Server } from './listener/http2-server.ts';
-import { identityPathsOf, keeperOf } from './own-identity.ts';
+import { keeperOf } from './own-identity.ts';
 import { PlainRoutes } from './routes/plain-routes.ts';
 import { resolverOptions } from './selection.ts';
+import { clientOf, typesOf, usable } from './start-files.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
 
 /** How long a gateway that starts waits for the registry or its cache files. */
@@ -69,22 +67,7 @@ export class Gateway {
 
   constructor(options: GatewayOptions) {
     this.#options = options;
-    const { ca, cacheDirectory, certificate, key, preferredServers, servers, tokenFile } = options.config.registry;
-    const tls = { ca, certificate, key };
-    const identity = identityPathsOf(options.config);
-    this.#client = new RollcallClient({
-      namespace: 'default',
-      servers,
-      preferredServers,
-      serviceName: options.config.identity.service || 'gateway',
-      identity: identity.certificate,
-      identityKey: identity.key,
-      identityRoots: identity.roots,
-      cacheDirectory: cacheDirectory || environmentValue('ROLLCALL_CACHE'),
-      onWarning: (message) => options.onWarning?.(message, undefined),
-      ...(ca === '' && certificate === '' ? {} : { tls }),
-      ...(tokenFile === '' ? {} : { tokenFile }),
-    });
+    this.#client = clientOf(options.config, (message) => options.onWarning?.(message, undefined));
   }
 
   /** Call it before `start`. Resolves once the gateway has its own certificate or is denied one, or on the signal. */
@@ -264,21 +247,4 @@ function hold<Kind extends EventEmitter>(server: EventEmitter, event: string, he
     held.add(opened);
     opened.once('close', () => held.delete(opened));
   });
-}
-
-/** Rejects with FileError, since users can correct the files that their configuration names. */
-async function usable<Content>(key: string, opened: Promise<Content>): Promise<Content> {
-  try {
-    return await opened;
-  } catch (error) {
-    throw new FileError([{ file: key, line: 0, field: '', text: (error as Error).message }]);
-  }
-}
-
-/** Loads the types of services that have `protoFiles`. */
-async function typesOf({ services }: GatewayConfig): Promise<ReadonlyMap<string, FileRegistry>> {
-  const named = Object.entries(services).filter(([, { protoFiles }]) => protoFiles.length > 0);
-  if (named.length === 0) return new Map();
-  const { typesOfFiles } = await import('./grpc/proto-files.ts');
-  return new Map(named.map(([name, { protoFiles }]) => [name, typesOfFiles(protoFiles)]));
 }

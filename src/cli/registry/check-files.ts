@@ -1,10 +1,11 @@
-import { existsSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
 import { expiryWarning } from '../../domain/security/certificate-age.ts';
 import { StorageError } from '../../domain/errors.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError, textOf } from '../../base/text/file-text.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { readYaml } from '../../base/text/yaml-text.ts';
+import type { FileKey } from '../../gateway/start-files.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { groupBy } from '../apply/batches.ts';
@@ -133,16 +134,33 @@ async function checkGateway(
   { environment, workingDirectory }: CheckContext,
 ): Promise<Checked> {
   const { gatewayConfigOf } = await import('../../gateway/config.ts');
-  const { callers, registry, remotes, services, tls } = gatewayConfigOf(text, file, workingDirectory, environment);
-  const warnings = missingFiles(file, {
+  const { startProblem } = await import('../../gateway/start-files.ts');
+  const config = gatewayConfigOf(text, file, workingDirectory, environment);
+  const { callers, registry, remotes, services, tls } = config;
+  const paths: Record<FileKey, readonly string[]> = {
     tls: [tls.certificate, tls.key],
     registry: [registry.ca, registry.certificate, registry.key, registry.tokenFile],
     callers: Object.values(callers).map(({ tokenFile }) => tokenFile),
     remotes: Object.values(remotes).flatMap(({ ca, tokenFile }) => [ca, tokenFile]),
     services: Object.values(services).flatMap(({ protoFiles }) => protoFiles),
-  });
+  };
+  const problems: FileProblem[] = [];
+  for (const key of Object.keys(paths) as FileKey[]) {
+    const problem = paths[key].every((path) => path === '' || isReadable(path)) && (await startProblem(config, key));
+    if (problem) problems.push({ file, line: 0, field: '', text: problem });
+  }
   const content = `configuration of a gateway for ${counted(Object.keys(services).length, 'service')}`;
-  return { kind: 'gateway', content, problems: [], warnings };
+  return { kind: 'gateway', content, problems, warnings: missingFiles(file, paths) };
+}
+
+/** The gateway may run as a user who can read more. */
+function isReadable(path: string): boolean {
+  try {
+    accessSync(path, constants.R_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 async function checkSync(

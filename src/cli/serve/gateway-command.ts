@@ -26,6 +26,7 @@ export function addGatewayCommand(program: Command, io: CliIo): void {
     .action(async ({ config }: { readonly config: string }) => {
       const { loadGatewayConfig } = await import('../../gateway/config.ts');
       const { runGateway } = await import('../../gateway/run-gateway.ts');
+      const { registryText } = await import('../../gateway/start-files.ts');
       const loaded = await loadGatewayConfig(config, io.workingDirectory, io.environment).catch((error: unknown) => {
         if (!(error instanceof FileError)) throw error;
         throw new CliError(exitCodes.usage, error.message, hint);
@@ -37,8 +38,7 @@ export function addGatewayCommand(program: Command, io: CliIo): void {
         }
         if (error instanceof FileError) throw new CliError(exitCodes.usage, `${config}: ${error.message}`, hint);
         if (!(error instanceof ClientError) || error.field === undefined) throw identityFailure(error);
-        // The client reports the field name without the file or the `registry` section.
-        const message = `${config}: registry.${error.message.replace(/^tls\./, '')}`;
+        const message = `${config}: ${registryText(error)}`;
         throw new CliError(exitCodes.usage, message, hint, { reason: error.reason, field: error.field });
       });
     });

@@ -135,6 +135,26 @@ describe('rollcall check', () => {
     expect(invalid).toMatchObject({ exitCode: exitCodes.usage, files: [{ kind, problems: [{ line: 1 }] }] });
   });
 
+  it.each([
+    ['services: { Web: {} }', 'services.Web: is not a service name'],
+    ['services: { "*": {} }', 'is not a service name'],
+    ['services: { web: { namespace: Shop } }', 'services.web.namespace'],
+    ['services: { web: { protoFiles: [junk] } }', 'services: '],
+    ['services: { web: {} }\ncallers: { shop: { tokenFile: empty } }', 'holds no token'],
+    ['services: { web: {} }\nremotes: { us: { tokenFile: junk } }', 'must hold one token'],
+    ['services: { web: {} }\ntls: { certificate: junk, key: junk }', 'not a valid certificate'],
+    ['services: { web: {} }\nregistry: { ca: junk }', 'registry.ca'],
+    ['services: { web: {} }\nregistry: { tokenFile: empty }', 'registry.tokenFile'],
+  ])('rejects %j with the message of the gateway', async (text, part) => {
+    fileOf('junk', 'not what is wanted');
+    fileOf('empty', '');
+    const file = fileOf('gateway.yaml', `listen: 127.0.0.1:0\nanonymous: true\n${text}\n`);
+    const [check, gateway] = [await cli('check', file), await cli('gateway', '--config', file)];
+    const [message = ''] = check.stdout.split('\n');
+    expect([check.exitCode, gateway.exitCode]).toEqual([exitCodes.usage, exitCodes.usage]);
+    expect([message, gateway.stderr]).toEqual([expect.stringContaining(part), expect.stringContaining(message)]);
+  });
+
   it('works in a separate process', () => {
     const { status, stdout } = spawnSync(
       process.execPath,
