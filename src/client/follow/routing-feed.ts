@@ -63,6 +63,7 @@ export class RoutingFeed implements Follower {
   #last: { readonly clusterId: string; revision: number; atMs: number; readonly isCached: boolean } | undefined;
   #consistency: Consistency = 'linearizable';
   #held: HeldRule | undefined;
+  #targets: RoutingAnswer['targets'] = [];
   #usesWatch = false;
   /** A rejection was reported since the last answer. */
   #hasWarned = false;
@@ -310,8 +311,15 @@ export class RoutingFeed implements Follower {
     this.failure = undefined;
     this.#hasWarned = false;
     const rule = this.#held?.rule;
-    this.#listener.onAnswer(answer.rule === rule ? answer : { ...answer, rule });
+    const targets = (this.#targets = targetsAfter(this.#targets, answer));
+    this.#listener.onAnswer(answer.rule === rule && answer.targets === targets ? answer : { ...answer, rule, targets });
   }
+}
+
+/** A member that has restarted has no instances of a cluster that it cannot reach, although they may still work. */
+function targetsAfter(before: RoutingAnswer['targets'], { staleClusters, targets }: RoutingAnswer): typeof before {
+  if (targets.length > 0 || staleClusters.length === 0) return targets;
+  return before.filter(({ cluster }) => cluster !== undefined && staleClusters.includes(cluster));
 }
 
 /** A stale read may come from a member that has not yet applied the held rule. A stronger rule still counts. */

@@ -3,7 +3,8 @@ import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registr
 
 /** What a name in one of the member's domains refers to. */
 export type OwnName =
-  | { readonly kind: 'service'; readonly service: NamedService }
+  /** `isParent`: the name exists even without instances. */
+  | { readonly kind: 'service'; readonly service: NamedService; readonly isParent: boolean }
   | { readonly kind: 'node'; readonly node: string; readonly cluster: string }
   | { readonly kind: 'address'; readonly address: string }
   /** `parent` is an empty non-terminal. After NXDOMAIN, a resolver would not query the names below it. */
@@ -47,11 +48,17 @@ export function parseOwnName(labels: readonly string[], isCluster: (name: string
     return { kind: 'address', address: addressOfHex(first) };
   }
   if (labels.some((label) => /[./]/.test(label))) return { kind: 'unknown' };
-  if (first.startsWith('_') && !second.startsWith('_')) return { kind: 'parent' };
   if (labels.length === 1 && first === 'ns') return { kind: 'name-server' };
   if (labels.length === 1 && (markers.has(first) || isCluster(first))) return { kind: 'parent' };
   const service = labels.length === 1 ? serviceOfPath(first) : serviceOfLabels(labels);
-  if (service !== undefined) return isCluster(service.cluster) ? { kind: 'service', service } : { kind: 'unknown' };
+  // `_udp.sip.service` is the parent of `_sip._udp.sip.service`, and may also name a tag.
+  const isSrvParent = first.startsWith('_') && !second.startsWith('_');
+  if (isSrvParent && !(service?.tag && isCluster(service.cluster))) return { kind: 'parent' };
+  if (service !== undefined) {
+    // `node` is a service's short name, and also the parent of the nodes.
+    const isParent = isSrvParent || labels.join('.') === 'node';
+    return isCluster(service.cluster) ? { kind: 'service', service, isParent } : { kind: 'unknown' };
+  }
   const [match, node, cluster = ''] = /^(?:(.+)\.)?node(?:\.([^.]+)(?:\.dc)?)?$/.exec(labels.join('.')) ?? [];
   if (match !== undefined && isCluster(cluster)) {
     return node === undefined ? { kind: 'parent' } : { kind: 'node', node, cluster };

@@ -1,5 +1,4 @@
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
-import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
 import { type NamedService, queryOf } from '../../registry/api/traffic/service-names.ts';
 import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
@@ -138,10 +137,8 @@ export class DnsResponder {
     const name = hosts.parse(labels);
     switch (name.kind) {
       case 'service':
-        // `node.consul` is a service's short name, and also the parent of the nodes.
         return (
-          this.#ofService(attempt, name.service) ??
-          (labels.join('.') === 'node' ? this.#found(response) : this.#unknown(response))
+          this.#ofService(attempt, name.service) ?? (name.isParent ? this.#found(response) : this.#unknown(response))
         );
       case 'node':
         return view.isOwn(name.cluster) ? this.#ofNode(attempt, name.node) : this.#unknown(response);
@@ -172,7 +169,7 @@ export class DnsResponder {
     const isOwn = view.isOwn(named.cluster);
     if (isOwn && set.registered === 0 && isConsulService(named)) return this.#ofMembers(attempt);
     if (view.isPending(setQuery)) return this.#retry(attempt, view.known(setQuery));
-    if (!isOwn) assertKnown(view.elsewhere(named.cluster, named));
+    view.assertComplete(setQuery);
     const { records, resolved } = this.#recordsOf(set);
     if (records.isEmpty && isOwn) this.#options.onEmpty?.(named, source.address);
     if (records.isEmpty) return undefined;

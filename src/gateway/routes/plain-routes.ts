@@ -70,17 +70,19 @@ export class PlainRoutes {
     const registered = new Map<string, ResolvedEndpoint & { readonly instance?: Instance }>(
       (await resolver.registered()).map((each) => [each.id, each]),
     );
-    const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined);
-    // Cached and missing instances are called without being registered.
+    const { endpoints } = resolver;
+    // Cached, missing and remote instances are called without being registered.
     for (const endpoint of endpoints) if (!registered.has(endpoint.id)) registered.set(endpoint.id, endpoint);
     const callable = new Set(endpoints.map(({ id }) => id));
     const listed = [...registered.values()].filter(({ id }) => withAll || callable.has(id));
     if (listed.length > listedMax) {
       throw new Problem(400, `${listed.length} instances match, at most ${listedMax} are listed; add conditions`);
     }
-    const json = listed.toSorted(byId).map(({ address, id, instance, port, protocol, version, zone }) => {
+    const json = listed.toSorted(byId).map((endpoint) => {
+      const { address, cluster, id, instance, port, protocol, version, zone } = endpoint;
       const { metadata = {}, tags = [] } = instance ?? {};
-      const reason = instance ? whyNotCallable(instance) : 'its registration is unknown';
+      const unregistered = cluster === undefined ? 'its registration is unknown' : '';
+      const reason = instance ? whyNotCallable(instance) : unregistered;
       return {
         id,
         address,
@@ -90,6 +92,7 @@ export class PlainRoutes {
         zone,
         tags,
         metadata,
+        ...(cluster === undefined ? {} : { cluster }),
         ...(withAll ? { callable: callable.has(id) } : {}),
         ...(reason === '' ? {} : { reason }),
       };
@@ -117,9 +120,7 @@ export class PlainRoutes {
     const prepare = isGrpcOnly(resolver)
       ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
       : overHttp(name, shared, clock);
-    // Fallbacks apply only to single calls. A dispatch stays in the local cluster.
-    const local = resolver.endpoints.filter(({ cluster }) => cluster === undefined).toSorted(byId);
-    const endpoints = resolver.security.secured(local);
+    const endpoints = resolver.security.secured(resolver.endpoints.toSorted(byId));
     return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs, describeFailure });
   }
 

@@ -90,7 +90,8 @@ export class RemoteCluster implements RemoteConnectionListener {
     const ageMs = instances === undefined ? 0 : this.#ageOf(followed);
     const problem =
       this.#line.problem || followed.problem || (instances === undefined ? 'it has not responded yet' : '');
-    return { instances, isPending: followed.pending !== undefined, isStale: followed.wasStale, ageMs, problem };
+    const [isPending, isUnheard] = [followed.pending !== undefined, instances === undefined && followed.problem === ''];
+    return { instances, isPending, isUnheard, isStale: followed.wasStale, ageMs, problem };
   }
 
   listen(name: RemoteRequest, listener: () => void): () => void {

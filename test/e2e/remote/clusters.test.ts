@@ -220,6 +220,40 @@ it('a cluster behind a gateway is called only through the local gateway, with TL
   await expect.poll(() => textAt(tokenless), soon).toContain('no token for cluster far');
 });
 
+it('a fallback is used by all routes of the gateway, and outlasts a restart without its cluster', async () => {
+  const port = await serve('us');
+  await us.put('pay', port);
+  await here.client.setPolicy('pay', { fallback: { clusters: ['us'] } });
+  const gateway = await gatewayOf(here, { anonymous: true, services: { pay: {} } });
+  const textAt = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${gateway}${path}`)).text();
+  await expect.poll(() => textAt('/pay/'), soon).toBe('us');
+  expect(JSON.parse(await textAt('/query?name=pay'))).toMatchObject([{ id: `us/i${port}`, port, cluster: 'us' }]);
+  expect(JSON.parse(await textAt('/dispatch?name=pay'))).toMatchObject([{ id: `us/i${port}`, body: 'us' }]);
+  // Libraries of older releases watch the fallback.
+  const watched = here.client.watchSet({ service: 'pay', fallback: true });
+  onTestFinished(() => watched.close());
+  await watched.ready();
+  await here.put('marker', 1);
+  const [resolver, marker] = [here.client.resolver('pay'), here.client.resolver('marker')];
+  await Promise.all([resolver.ready(), marker.ready()]);
+
+  us.cluster.signal('a', 'SIGSTOP');
+  onTestFinished(() => us.cluster.signal('a', 'SIGCONT'));
+  await here.cluster.kill('a', 'SIGKILL');
+  here.cluster.startAll();
+  await here.put('marker', 2);
+  await expect.poll(() => marker.endpoints.length, soon).toBe(2);
+  await expect(here.run('resolve', 'pay', '--timeout', '5s')).rejects.toThrow(/cluster us: /);
+  const dns = new Resolver();
+  dns.setServers([`127.0.0.1:${here.member.dns}`]);
+  await expect(dns.resolveSrv('pay.service.consul')).rejects.toMatchObject({ code: 'ESERVFAIL' });
+  expect([await textAt('/pay/'), resolver.endpoints.length, watched.instances.size]).toEqual(['us', 1, 1]);
+
+  us.cluster.signal('a', 'SIGCONT');
+  await us.remove('pay', port);
+  await expect.poll(() => resolver.endpoints.length + watched.instances.size, soon).toBe(0);
+});
+
 describe('limits', () => {
   it('serves more queries than remoteSetsMax, and lists at most remoteListedMax services', async () => {
     await us.put('many', 1, { zone: 'z7' });

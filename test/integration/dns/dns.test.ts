@@ -21,13 +21,16 @@ describe('names', () => {
     'BLUE.web.service.dc1.dc.consul',
     '_web._tcp.service.consul',
     '_web._blue.consul',
+    '_sip._udp.web.service.consul',
+    '_sip._udp.web.service.dc1.consul',
+    '_green.web.service.consul',
     'web.default.svc.cluster.local',
     '_main._tcp.web.default.svc.cluster.local',
     'web.example.internal',
     '0a000001.addr.consul',
   ])('%s resolves to the address', (name) => {
     const { add, ask } = setUp();
-    add('a', '10.0.0.1', { tags: ['Blue'] });
+    add('a', '10.0.0.1', { tags: ['Blue', '_sip._udp', '_green'] });
     const reply = ask(name);
     expect(reply).toMatchObject({ id: 7, rcode: 'NOERROR', flag_aa: true, flag_rd: true, flag_ra: false });
     expect(reply).toMatchObject({ questions: [{ name }], answers: [{ name, ttl: 5, data: '10.0.0.1' }] });
@@ -49,6 +52,7 @@ describe('names', () => {
     ['node.dc1.consul', 'A', 'NOERROR'],
     ['service.dc1.consul', 'A', 'NOERROR'],
     ['_tcp.service.consul', 'A', 'NOERROR'],
+    ['_udp.web.service.consul', 'A', 'NOERROR'],
     ['default.svc.cluster.local', 'A', 'NOERROR'],
   ] as const)('%s %s returns %s with a negative caching TTL', (name, type, rcode) => {
     const zone = name.endsWith('consul') ? 'consul' : 'cluster.local';

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type CallableSet, isCallable } from '../../../domain/routing/callable-set.ts';
 import { routingAnswer } from '../../../domain/routing/routing.ts';
-import { assertKnown } from '../registry/remote-watches.ts';
 import type { Candidate } from '../traffic/candidate.ts';
 import { clusterKeyOf, type ClusterQuery, type ClusterView } from '../traffic/cluster-view.ts';
 import type { ServiceSet } from '../traffic/service-sets.ts';
@@ -99,14 +98,16 @@ export class AnswerFeed {
  */
 function describeService(clusters: ClusterView, query: ClusterQuery, service: ServiceSet): Omit<Answer, 'targets'> {
   const sources = clusters.sources(query);
-  if (query.cluster !== undefined) sources.forEach(assertKnown);
+  if (query.cluster !== undefined) clusters.assertComplete(query);
   const { set } = service;
   const rule = clusters.callerRuleOf(query);
   return {
     degraded: set.degraded,
     whyEmpty: set.instances.length > 0 ? '' : whyEmpty(query, service),
     failOpen: clusters.failOpenOf(query).mode,
-    staleClusters: sources.filter(({ isStale }) => isStale).map(({ cluster }) => cluster),
+    staleClusters: sources
+      .filter(({ isPending, isStale, isUnheard }) => isStale || (isUnheard && !isPending))
+      .map(({ cluster }) => cluster),
     excluded: excludedFrom(set),
     warmUpMs: clusters.warmUpMsOf(query),
     rule: rule && { ...rule, callers: [] },

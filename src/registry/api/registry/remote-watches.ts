@@ -1,15 +1,14 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { RollcallError } from '../../../domain/errors.ts';
 import { type Uint64, WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { encodeBody, encodeHead, joined, writePut } from '../../../core/watch/batch-encoder.ts';
 import type { WatchSink } from '../../../core/watch/types.ts';
 import { modifyRevisionOf } from '../../../core/watch/view-reader.ts';
-import type { ClusterView, RemoteClusterService } from '../traffic/cluster-view.ts';
+import { assertKnown, type ClusterView, type RemoteClusterService } from '../traffic/cluster-view.ts';
 import type { RemoteRequest } from '../traffic/remote-types.ts';
 import type { WatchCreateRequest } from '../types.ts';
 
 export interface RemoteWatchParts {
-  readonly clusters: Pick<ClusterView, 'fallbackOf' | 'followElsewhere' | 'sources'>;
+  readonly clusters: Pick<ClusterView, 'awaitsFallback' | 'fallbackOf' | 'followElsewhere' | 'sources'>;
   readonly clock: Clock;
   readonly sink: WatchSink;
   /** False from a full sink until `drained`. */
@@ -120,13 +119,15 @@ export class RemoteWatches {
     if (request.fallback !== true) for (const source of sources) assertKnown(source);
     const atLeast = request.fallback === true ? (clusters.fallbackOf(request)?.atLeast ?? 0) : 0;
     const inputs = [atLeast, ...sources.flatMap(({ gateway, instances, isStale }) => [instances, isStale, gateway])];
-    const isSame = watch.sent?.length === inputs.length && inputs.every((each, i) => each === watch.sent?.[i]);
+    const isKept = this.#keepsInstances(watch, sources);
+    const isSame =
+      isKept || (watch.sent?.length === inputs.length && inputs.every((each, i) => each === watch.sent?.[i]));
     if (isSame && quietMs === 0) return 0;
     const header = { ...sender(), linearizable: false, ageMs: Math.max(0, ...sources.map(({ ageMs }) => ageMs)) };
     const kind = isSame ? 'progress' : watch.revision === 0 ? 'snapshot' : 'reset';
     const head = encodeHead(request.watchId, kind, isSame ? watch.revision : 0);
     if (!isSame) watch.revision += 1;
-    watch.sent = inputs;
+    if (!isKept) watch.sent = inputs;
     const segments = isSame ? [new Uint8Array(0)] : segmentsOf(sources, request, atLeast);
     for (const [i, segment] of segments.entries()) {
       const body = encodeBody(watch.revision, segment, { more: i + 1 < segments.length }, header);
@@ -134,12 +135,14 @@ export class RemoteWatches {
     }
     return isSame ? 0 : segments.reduce((sum, { length }) => sum + length, head.length);
   }
-}
 
-/** Throws if this member has no instances of that cluster to return. */
-export function assertKnown({ cluster, instances, problem }: RemoteClusterService): void {
-  if (instances !== undefined) return;
-  throw new RollcallError('REMOTE_UNAVAILABLE', `cluster ${cluster}: ${problem}`, { retryAfterMs: 1_000 });
+  /** Whether a resumed watch may have instances of a fallback that this member cannot replace yet. */
+  #keepsInstances({ request, revision, sent }: RemoteWatch, sources: readonly RemoteClusterService[]): boolean {
+    if (request.fallback !== true || revision === 0 || sent !== undefined) return false;
+    const isIncomplete = sources.some(({ isUnheard }) => isUnheard);
+    const isEmpty = sources.every(({ instances }) => !instances?.views.length);
+    return (isIncomplete && isEmpty) || this.#parts.clusters.awaitsFallback(request);
+  }
 }
 
 function segmentsOf(

@@ -148,6 +148,12 @@ export class ClusterView {
     return fallback !== undefined && replica.ageMs() !== unknownAgeMs ? fallback : undefined;
   }
 
+  /** Whether the service has a fallback that does not apply yet; see `fallbackOf`. */
+  awaitsFallback(name: ServiceName): boolean {
+    const { replica } = this.#options;
+    return replica.ageMs() === unknownAgeMs && fallbackOf(replica.state.table(policyTableName), name) !== undefined;
+  }
+
   /** It also applies to the service's instances in remote clusters, whose own policy is not known here. */
   failOpenOf(name: ServiceName): FailOpen {
     return failOpenOf(this.#options.replica.state.table(policyTableName), name);
@@ -166,6 +172,22 @@ export class ClusterView {
   /** Whether there is nothing to call only because another cluster has not responded yet. */
   isPending(query: ClusterQuery): boolean {
     return this.sources(query).some(({ isPending }) => isPending) && this.read(query).set.instances.length === 0;
+  }
+
+  /**
+   * Throws REMOTE_UNAVAILABLE if a query finds nothing while this member has no data of a cluster that it covers. With
+   * a fallback, a local instance that cannot be called counts as a result, so that callers learn of its drain.
+   */
+  assertComplete(query: ClusterQuery): void {
+    const { cluster = '', viaGateways = false } = query;
+    if (cluster !== '') return this.sources(query).forEach(assertKnown);
+    const sources = this.sources(query).filter(({ gateway }) => gateway === '' || viaGateways);
+    if (!this.awaitsFallback(query) && sources.every(({ instances }) => instances !== undefined)) return;
+    const { registered, set } = this.read(query);
+    if (registered + set.instances.length > 0) return;
+    sources.forEach(assertKnown);
+    const message = 'this member applies no fallback before it has heard from a leader';
+    throw new RollcallError('REMOTE_UNAVAILABLE', message, { retryAfterMs: 1_000 });
   }
 
   /** Resolves when `isPending` is over, which takes a few seconds at most. */
@@ -264,6 +286,12 @@ export class ClusterView {
     if (this.#mixed.size > apiLimits.decodedSetsMax) this.#mixed.delete(oldest);
     return mixed.set;
   }
+}
+
+/** Throws if this member has no instances of that cluster to return. */
+export function assertKnown({ cluster, instances, problem }: RemoteClusterService): void {
+  if (instances !== undefined) return;
+  throw new RollcallError('REMOTE_UNAVAILABLE', `cluster ${cluster}: ${problem}`, { retryAfterMs: 1_000 });
 }
 
 /** The result as a list, which is empty after a RollcallError. */

@@ -21,6 +21,8 @@ export interface RemoteService {
   readonly instances: RemoteInstances | undefined;
   /** The first response has not arrived yet. */
   readonly isPending: boolean;
+  /** There are no instances because that cluster has not responded. It has not rejected the watch. */
+  readonly isUnheard: boolean;
   /** That cluster has not confirmed them for some seconds. */
   readonly isStale: boolean;
   readonly ageMs: number;

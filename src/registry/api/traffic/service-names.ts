@@ -55,7 +55,8 @@ function ofConsul(labels: readonly string[]): NamedService | undefined {
   if (first.startsWith('_') && second.startsWith('_')) {
     const place = placeOf(labels.slice(third === 'service' ? 3 : 2));
     const tag = second === '_tcp' || second === '_udp' ? '' : second.slice(1);
-    return place && { ...plain, ...place, service: first.slice(1), tag };
+    // Otherwise the labels may be a tag, such as `_sip._udp`.
+    if (place !== undefined) return { ...plain, ...place, service: first.slice(1), tag };
   }
   const at = labels.lastIndexOf('service');
   const place = at < 1 ? undefined : placeOf(labels.slice(at + 1));

@@ -39,7 +39,6 @@ import { changePolicy, readPolicies } from './policies.ts';
 import { type NoteLookup, RecentCallers } from './recent-callers.ts';
 import { RecentCalls } from './recent-calls.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
-import { assertKnown } from '../registry/remote-watches.ts';
 import { FollowHub, type FollowHubOptions } from '../follow/follow-hub.ts';
 import { resolvedEndpoints } from './resolved-endpoints.ts';
 import type { ServiceView } from './service-view.ts';
@@ -144,6 +143,7 @@ export class TrafficApi {
   #resolved(request: ResolveRequest, caller: Caller): ResolveResult {
     const { clusters, random, replica } = this.#options;
     const { cluster, consistency, countMax, namespace, service, zone } = request;
+    clusters.assertComplete(request);
     const { set, registered, callable } = clusters.read(request);
     const isLocal = cluster === undefined || clusters.isOwn(cluster);
     if (isLocal && request.caller !== inspectingCaller) this.noteLookup('resolve', request, caller);
@@ -161,7 +161,6 @@ export class TrafficApi {
     if (cluster === undefined) return response;
     if (clusters.isOwn(cluster)) return { ...response, place: { cluster, gateway: '', isStale: false } };
     const there = clusters.elsewhere(cluster, request);
-    assertKnown(there);
     const header = { ...response.header, consistency: 'stale', ageMs: there.ageMs } as const;
     return { ...response, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
   }
