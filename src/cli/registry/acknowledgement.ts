@@ -5,8 +5,10 @@ import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Watcher, WatchersListed } from '../../client/types.ts';
+import { retireLimits } from '../../domain/limits/retire-limits.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatDuration } from '../values.ts';
+import { unlessRejected } from './unknown-names.ts';
 
 /** Initial and maximum poll interval. */
 const pollMsMin = 100;
@@ -55,7 +57,10 @@ export async function watchersBehind(
   } finally {
     timer.cancel();
   }
-  return behind;
+  if (behind === undefined || isOver(behind) || signal.aborted) return behind;
+  // The last poll may be a second old.
+  const last = { namespace, behindRevision: revision, signal, timeoutMs: retireLimits.lastPollMs };
+  return (await unlessRejected(client.listWatchers(service, last))) ?? behind;
 }
 
 export function watcherText({ identity, member, origin }: Watcher): string {

@@ -44,7 +44,10 @@ export async function drainInstance(drain: Drain, reason: string | undefined): P
   if (count === 0) return undefined;
   const query = { ...awaited, timeoutMs: runTimes.drainReportMs };
   const behind = await watchersBehind(client, query, () => true).catch(ignoreRejection);
-  return described(behind?.watchers ?? [], count);
+  if (count === undefined || behind === undefined || behind.watchers.length > 0)
+    return described(behind?.watchers ?? [], count);
+  // The watchers have caught up meanwhile, unless the member has counted a sync that is not running.
+  return (await awaitSyncs({ ...drain, timeoutMs: runTimes.drainReportMs }, revision)) ? 'a sync' : undefined;
 }
 
 /** A sync that has crashed is no watcher, but its copies still get calls. Returns whether one has not confirmed. */

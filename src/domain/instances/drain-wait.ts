@@ -10,10 +10,10 @@ export interface DrainWait {
   readonly countBehind: (ended: AbortSignal) => Promise<number | undefined>;
 }
 
-/** Waits for `lingerMs` and until no watcher is behind, but at most `timeoutMs`. Resolves with the last count. */
+/** Waits for `lingerMs` and until no watcher is behind, but at most `timeoutMs`. Resolves with the count then. */
 export async function waitForDrain({ clock, countBehind, signal, timeoutMs }: DrainWait): Promise<number> {
   if (signal.aborted) return 0;
-  const { lingerMs, pollMsMax, pollMsMin } = retireLimits;
+  const { lastPollMs, lingerMs, pollMsMax, pollMsMin } = retireLimits;
   const ended = new AbortController();
   const earliestMs = clock.monotonicMs() + lingerMs;
   let behind = 0;
@@ -28,7 +28,11 @@ export async function waitForDrain({ clock, countBehind, signal, timeoutMs }: Dr
           ? clock.setTimer(Math.max(0, earliestMs - clock.monotonicMs()), end)
           : clock.setTimer(pauseMs, () => void poll(Math.min(pollMsMax, 2 * pauseMs)).catch(reject));
     };
-    const deadline = clock.setTimer(timeoutMs, end);
+    const pollLast = async (): Promise<void> => {
+      deadline = clock.setTimer(lastPollMs, end);
+      behind = (await countBehind(ended.signal)) ?? behind;
+    };
+    let deadline = clock.setTimer(timeoutMs, () => (behind === 0 ? end() : void pollLast().then(end, reject)));
     let next = clock.nextTurn(() => void poll(pollMsMin).catch(reject));
     signal.addEventListener('abort', end);
     ended.signal.addEventListener('abort', () => {

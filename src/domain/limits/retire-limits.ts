@@ -9,6 +9,8 @@ export const retireLimits = {
   /** The interval between queries for watchers doubles from `pollMsMin` up to `pollMsMax`. */
   pollMsMin: 100,
   pollMsMax: 1_000,
+  /** The time for a last query at the timeout. By default, cached DNS responses expire just before it. */
+  lastPollMs: 250,
   /** Concurrent queries for watchers on one member. They share the peer links with writes. */
   queriesMax: 64,
 } as const;

@@ -35,7 +35,9 @@ export class ResolverCacheTracker implements WatcherSource {
     const given = this.#cached(key);
     const last = given.at(-1);
     const untilMs = nowMs + this.#ttlMs;
-    if (last !== undefined && (last.revision === revision || nowMs - last.firstMs < joinedMs)) last.untilMs = untilMs;
+    // The first change is never merged: it may be a drain, whose wait is as long as the TTL by default.
+    const mayJoin = given.length > 1 && nowMs - (last?.firstMs ?? 0) < joinedMs;
+    if (last !== undefined && (last.revision === revision || mayJoin)) last.untilMs = untilMs;
     else given.push({ revision, firstMs: nowMs, untilMs });
     this.#given.delete(key);
     this.#given.set(key, given);
