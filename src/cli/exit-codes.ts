@@ -23,6 +23,7 @@ export const commandReasons = [
   'UNKNOWN_SERVICE',
   'UNKNOWN_KEY',
   'NOT_ACKNOWLEDGED',
+  'STILL_DRAINED',
   'NOT_READY',
   'CALL_FAILED',
   'PORT_IN_USE',

@@ -3,10 +3,12 @@ import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
 import type { CliIo } from '../context.ts';
 import { inNamespace } from './all-namespaces.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
-import { checkGivenService } from './instance-options.ts';
+import { checkAsMember, checkGivenService } from './instance-options.ts';
 import { originsOf } from '../sync/copy-notes.ts';
 import { parseInteger, single } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
+import { checkReason } from '../../domain/limits/field-checks.ts';
+import { warnOfNoMatch } from './drain-effect.ts';
 
 const examples = `
 Examples:
@@ -42,6 +44,7 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
       checkGivenService(service);
       checkInstanceId('id', flags.id);
       const { id, incarnation = 0, reason = '' } = flags;
+      checkAsMember(() => checkReason('reason', reason));
       const request = { namespace, service, id, incarnation, reason };
       if (flags.dryRun === true) {
         await output.json('rollcall.deregister-request.v1', { dryRun: true, ...request });
@@ -50,7 +53,9 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
       const [[origin], { existed, header }] = await withRetryNotices(context, async (client) => {
         // Ids of synced copies contain '@'. Other instances need no extra request.
         const origins = id.includes('@') ? await originsOf(client, request, { id }) : [];
-        return [origins, await client.deregister(request)] as const;
+        const result = await client.deregister(request);
+        if (!result.existed) await warnOfNoMatch(client, context, service, { id });
+        return [origins, result] as const;
       });
       if (origin !== undefined)
         output.message(`it is a copy, which a sync makes again; remove the original: ${origin}`);

@@ -2,12 +2,13 @@ import { type Command, Option } from 'commander';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { inspectingCaller } from '../../domain/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { ClientError } from '../../client/client-error.ts';
-import type { DrainScope, WatchersListed } from '../../client/types.ts';
-import { type AwaitedRevision, knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
+import type { DrainScope } from '../../client/types.ts';
+import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
+import { checkUndrained, isSelected, warnOfNoMatch } from './drain-effect.ts';
 import { drainHost, type HostDrainFlags, undrainHost } from './drain-host.ts';
 import { printCallers } from './map-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
+import { unlessRejected } from './unknown-names.ts';
 import { coveredText, selectorOption } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { inNamespace } from './all-namespaces.ts';
@@ -64,7 +65,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .addOption(
       new Option('--force', 'drain a host that is empty, or has the last instance of a service').conflicts('undo'),
     )
-    .option('--undo', 'end the drain')
+    .option('--undo', 'end the drain; exits with 6 if other drains keep the instances out')
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: DrainFlags) => {
       const context = contextOf(drain, io);
@@ -113,8 +114,12 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   if (output.format === 'table') {
     const count = counted(instances, 'instance');
     await output.lines([`drained ${coveredText(service, selector)}: ${count}, revision ${revision}`]);
-    await reportRemaining(client, context, request, { instances, revision });
   }
+  if (instances === 0) {
+    await warnOfNoMatch(client, context, service, selector);
+    const undo = `\`rollcall drain ${service} ${selectorOption(selector)} --undo\``;
+    output.message(`no instance matches now; the drain covers what registers later, until ${undo}`);
+  } else if (output.format === 'table') await reportRemaining(client, context, request, revision);
   const signal = io.interrupted();
   const endMs = performance.now() + (timeoutMs ?? 0);
   const behind =
@@ -126,7 +131,8 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
       ? []
       : await syncsBehind(client, { namespace, service, revision, endMs, signal }, knowAll(behind), output);
   const acknowledged = timeoutMs === undefined ? null : behind !== undefined && knowAll(behind) && syncs.length === 0;
-  const all = behind === undefined ? undefined : await allCallers(client, { namespace, service, signal });
+  const all =
+    behind === undefined ? undefined : await unlessRejected(client.listWatchers(service, { namespace, signal }));
   if (output.format === 'json') {
     const { silentMembers = [], watchers = [] } = behind ?? {};
     const facts = { namespace, service, selector, instances, acknowledged, behind: watchers, silentMembers };
@@ -140,19 +146,6 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   if (acknowledged === false) throw notAcknowledged(service, timeoutMs ?? 0, behind, signal.aborted, syncs);
 }
 
-/** Undefined after a failure, which must not hide the result of the wait. */
-async function allCallers(
-  client: RollcallClient,
-  { namespace, service, signal }: Pick<AwaitedRevision, 'namespace' | 'service' | 'signal'>,
-): Promise<WatchersListed | undefined> {
-  try {
-    return await client.listWatchers(service, { namespace, signal });
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
-}
-
 function acknowledgedText(service: string, watchers: number | undefined): string {
   if (watchers === undefined) return 'every watcher has acknowledged it; other callers could not be listed';
   if (watchers === 0) return `${service} has no watchers, so no caller has acknowledged it`;
@@ -160,57 +153,35 @@ function acknowledgedText(service: string, watchers: number | undefined): string
   return `every watcher has acknowledged it (${atLeast}${counted(watchers, 'watcher')})`;
 }
 
-/** Reports if the drain covers nothing yet, or leaves nothing to call. */
+/** Reports what can still be called. */
 async function reportRemaining(
   client: RollcallClient,
   { namespace, output }: CliContext,
   { selector, service }: DrainRequest,
-  { instances, revision }: { readonly instances: number; readonly revision: number },
+  revision: number,
 ): Promise<void> {
-  if (instances === 0) {
-    const undo = `\`rollcall drain ${service} ${selectorOption(selector)} --undo\``;
-    output.message(`no instance matches now; the drain covers what registers later, until ${undo}`);
-    return;
-  }
   const origins = await originsOf(client, { namespace, service }, selector);
   if (origins.length > 0) {
     const covered = `the drain covers ${counted(origins.length, 'copy', 'copies')}`;
     output.message(`${covered}; other registries still offer the originals, such as ${origins[0]}`);
   }
-  try {
-    const query = { namespace, caller: inspectingCaller, limit: 1, minRevision: revision };
-    const { callable, registered } = await client.resolve(service, query);
-    output.message(`${callable} of ${registered} instances of ${service} can still be called`);
-  } catch (error) {
-    // The caller may have permission to drain but not to read.
-    if (!(error instanceof ClientError)) throw error;
-  }
+  const query = { namespace, caller: inspectingCaller, limit: 1, minRevision: revision };
+  const left = await unlessRejected(client.resolve(service, query));
+  if (left) output.message(`${left.callable} of ${left.registered} instances of ${service} can still be called`);
 }
 
-async function end(
-  client: RollcallClient,
-  { namespace, output }: CliContext,
-  { flags, selector, service }: DrainRequest,
-): Promise<void> {
-  const { reason } = flags;
-  const { existed, header } = await client.undrain(service, { namespace, selector, reason });
+async function end(client: RollcallClient, context: CliContext, request: DrainRequest): Promise<void> {
+  const { namespace, output } = context;
+  const { flags, selector, service } = request;
+  const { existed, header } = await client.undrain(service, { namespace, selector, reason: flags.reason });
   const covered = coveredText(service, selector);
   if (output.format === 'json') {
     await output.json('rollcall.undrain.v1', { namespace, service, selector, existed, ...writtenBy(header) });
   } else if (existed) await output.lines([`ended the drain of ${covered}: revision ${header.revision}`]);
   if (!existed) output.message(`there was no drain of ${covered}; nothing changed${inNamespace(namespace)}`);
-  if ('host' in selector && (await isWholeHostDrained(client, selector.host))) {
-    const undo = `\`rollcall drain ${selectorOption(selector)} --undo\``;
-    output.message(`the whole host is still drained, until ${undo}`);
-  }
-}
-
-async function isWholeHostDrained(client: RollcallClient, host: string): Promise<boolean> {
-  try {
-    return (await client.listDrains()).drains.some((each) => each.allServices && each.host === host);
-  } catch (error) {
-    // The caller may have permission to drain but not to read.
-    if (error instanceof ClientError) return false;
-    throw error;
-  }
+  const found = await unlessRejected(client.discover({ namespace, service }));
+  const selected = found?.instances.filter((each) => isSelected(each, selector));
+  if (selected?.length === 0 && (!existed || 'host' in selector))
+    await warnOfNoMatch(client, context, service, selector);
+  checkUndrained(context, selected ?? [], existed);
 }

@@ -10,8 +10,10 @@ import { tableLines } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
+import { checkUndrained } from './drain-effect.ts';
 import { isUnknown, unknownHost } from './hosts-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
+import { nearMatchText } from './unknown-names.ts';
 
 // A caller who may operate everything drains a host as a whole. Others create one drain for each of its services.
 
@@ -112,8 +114,13 @@ export async function undrainHost(
   await forEachService(context, single, undrain);
   const services = [...new Set([...covered, ...single].map(({ namespace, service }) => `${namespace}/${service}`))];
   if (output.format === 'json') await output.json('rollcall.host-undrain.v1', { host, services, allServices });
-  else if (ofHost.length === 0) output.message(`there was no drain of host ${host}; nothing changed`);
-  else await output.lines([`ended the drain of ${counted(services.length, 'service')} on host ${host}`]);
+  else if (ofHost.length > 0)
+    await output.lines([`ended the drain of ${counted(services.length, 'service')} on host ${host}`]);
+  if (ofHost.length === 0) {
+    const drainedHosts = drains.flatMap((each) => each.host ?? []);
+    output.message(`there was no drain of host ${host}; nothing changed${nearMatchText(host, drainedHosts)}`);
+  }
+  checkUndrained(context, (await client.searchInstances({ host })).instances, ofHost.length > 0);
 }
 
 /** Continues after a missing permission, so that a team can change its own services on a shared host. */

@@ -2,7 +2,8 @@ import { Argument, type Command, Option } from 'commander';
 import { type FailOpenMode, failOpenModes } from '../../domain/routing/callable-set.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+import { noteInherited, type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+import { warnIfUnknown } from './unknown-names.ts';
 
 const help = `
 Modes:
@@ -55,6 +56,8 @@ export function addFailOpenCommand(program: Command, io: CliIo): void {
           return showPolicies(client, context, failOpenPolicies, { service, history });
         const set = await client.setPolicy(service, { namespace: context.namespace, failOpen: mode ?? null, reason });
         await showPolicySet(context, failOpenPolicies, { service, what: mode ?? '' }, set);
+        if (remove) await noteInherited(client, context, failOpenPolicies, service);
+        if (!remove || !set.existed) await warnIfUnknown(client, context, service);
       });
     });
 }

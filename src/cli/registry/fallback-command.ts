@@ -6,7 +6,9 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
 import { parseInteger } from '../values.ts';
-import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+import { noteInherited, type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { inspectingCaller } from '../../domain/recent-caller.ts';
 
 const examples = `
 Examples:
@@ -60,6 +62,8 @@ export function addFallbackCommand(program: Command, io: CliIo): void {
           { service, what: fallback === null ? '' : fallbackText(fallback) },
           set,
         );
+        if (remove) await noteInherited(client, context, fallbacks, service);
+        else await warnIfUseless(client, context, service, clusters);
       });
     });
 }
@@ -72,6 +76,26 @@ function checkUsage(service: string | undefined, { length }: readonly string[], 
   if (service === undefined && (history ?? remove)) reject('the service is missing');
   if (length > 0 && (history ?? remove)) reject(`clusters conflict with --${history ? 'history' : 'remove'}`);
   if (length === 0 && !remove && (reason ?? atLeast) !== undefined) reject('the clusters are missing');
+}
+
+/** The service may be unknown here on purpose, so only the other clusters can reveal a typo. */
+async function warnIfUseless(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  service: string,
+  clusters: readonly string[],
+): Promise<void> {
+  const problemIn = async (cluster: string): Promise<string[]> => {
+    try {
+      const { registered } = await client.resolve(service, { namespace, cluster, caller: inspectingCaller, limit: 1 });
+      return registered > 0 ? [] : [`cluster ${cluster} has no instance of ${service}`];
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      return error.reason === 'REMOTE_UNAVAILABLE' ? [error.message] : [];
+    }
+  };
+  if (service === '*') return;
+  for (const problem of (await Promise.all(clusters.map(problemIn))).flat()) output.message(`warning: ${problem}`);
 }
 
 async function showEffect(client: RollcallClient, { namespace, output }: CliContext, service: string): Promise<void> {

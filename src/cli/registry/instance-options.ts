@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { RollcallError } from '../../domain/errors.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { checkInstanceId, checkNamespace, checkService } from '../../client/input-checks.ts';
 import type { Endpoint, InstanceInput } from '../../client/types.ts';
@@ -57,6 +58,16 @@ export function instanceOf(
     zone,
     ...healthOf(flags),
   };
+}
+
+/** Runs a check of the members here, so that --dry-run fails like the real run. */
+export function checkAsMember(check: () => void): void {
+  try {
+    check();
+  } catch (error) {
+    if (!(error instanceof RollcallError) || error.field === undefined) throw error;
+    throw ClientError.invalidField(error.field, error.message.replace(`${error.field}: `, ''));
+  }
 }
 
 export function checkGivenService(service: string): void {

@@ -15,6 +15,7 @@ import { fallbacks } from './fallback-command.ts';
 import { inListedNamespace, type PolicyKind, serviceCells, showPolicySet } from './policy-list.ts';
 import { routes } from './route-command.ts';
 import { secrets } from './secure-command.ts';
+import { warnIfUnknown } from './unknown-names.ts';
 
 const help = `
 Zones:
@@ -104,6 +105,7 @@ async function change(client: RollcallClient, context: CliContext, service: stri
     const set = await client.setPolicy(service, { namespace, zones, reason });
     await showPolicySet(context, zonePolicies, { service, what: zones === 'prefer' ? '' : zones }, set);
   }
+  await warnIfUnknown(client, context, service);
 }
 
 async function show(

@@ -6,6 +6,7 @@ import { tableLines } from '../output/output.ts';
 import { changedByText } from '../../format/route-text.ts';
 import { inNamespace, namespaceCells } from './all-namespaces.ts';
 import { writtenBy } from '../output/written-by.ts';
+import { unlessRejected } from './unknown-names.ts';
 
 /** One kind of policy, as its command shows it. */
 export interface PolicyKind {
@@ -53,6 +54,19 @@ export async function showPolicySet(
   } else if (what !== '') await output.lines([`set the ${noun} of ${service} to ${what}: revision ${header.revision}`]);
   else if (existed) await output.lines([`removed the ${noun} of ${service}: revision ${header.revision}`]);
   else output.message(`${service} had no ${noun}; nothing changed${inNamespace(namespace)}`);
+}
+
+/** After the removal of a service's own policy, says if that of its namespace applies instead. */
+export async function noteInherited(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  { noun, textOf }: PolicyKind,
+  service: string,
+): Promise<void> {
+  const policies = service === '*' ? [] : ((await unlessRejected(client.listPolicies({ namespace })))?.policies ?? []);
+  const shared = policies.filter((each) => each.namespace === namespace && each.service === '*');
+  const text = shared.map(textOf).find(Boolean);
+  if (text !== undefined) output.message(`warning: the ${noun} of '*' applies to ${service}: ${text}`);
 }
 
 type Named = Pick<TrafficPolicy, 'namespace' | 'service'>;

@@ -10,11 +10,12 @@ import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { InstanceFlags } from './instance-options.ts';
 import { withHealthOptions } from './health-option.ts';
-import { instanceOf, withInstanceOptions } from './instance-options.ts';
+import { checkAsMember, instanceOf, withInstanceOptions } from './instance-options.ts';
 import { runTimes } from '../run/run-plan.ts';
 import { lostError, Presence } from '../run/run-presence.ts';
 import { retryNotice, failureSummary } from '../output/retry-text.ts';
 import { noteVersion } from './version-text.ts';
+import { checkTtl } from '../../domain/limits/field-checks.ts';
 import { collecting, formatDuration, parseDuration, parseEndpoint, parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 
@@ -122,6 +123,7 @@ async function printRequest({ output }: CliContext, { instance, lifetime, ifAbse
   const { specRejectionOf } = await import('../../server/member-rules.ts');
   const rejection = specRejectionOf(encodedSpec(instance));
   if (rejection !== undefined) throw ClientError.invalidField(`instance.${rejection.field}`, rejection.text);
+  if (lifetime !== undefined && 'ttlMs' in lifetime) checkAsMember(() => checkTtl('ttl_ms', lifetime.ttlMs));
   const request = { instance, lifetime, ifAbsent: ifAbsent === true };
   return output.json('rollcall.register-request.v1', { dryRun: true, ...request });
 }

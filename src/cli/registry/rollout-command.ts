@@ -11,10 +11,12 @@ import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } fro
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { collecting, durationOption, formatDuration, parseDuration, parseInteger } from '../values.ts';
 import { defaultSteps, type RolloutEnd, type RolloutOutcome, type RolloutPlan, runRollout } from './run-rollout.ts';
+import { nearMatchText } from './unknown-names.ts';
 
 const help = `
 Exit codes:
   0    promoted; with --start-only, started
+  3    nothing to compare with, or a version at 100% has no instance
   6    somebody changed the route, or another version is being rolled out
   7    undecided; the version keeps its share and its guard
   8    rolled back
@@ -150,8 +152,9 @@ async function roll(client: RollcallClient, context: CliContext, plan: RolloutPl
     await output.lines(rolloutLines(rollout));
     if (isNewStep) await warnOfOverload(client, context, plan, rollout);
   };
-  const beforeStart = (route: Route | undefined): Promise<void> => checkComparable(client, plan, route);
+  const beforeStart = (route: Route | undefined): Promise<void> => checkComparable(client, context, plan, route);
   const end = await runRollout(plan, { client, clock, signal, beforeStart, onProgress });
+  if (end.outcome === 'promoted' && end.progress === undefined && !plan.startOnly) await checkRunning(client, plan);
   if (output.format === 'json') await printJson(context, service, end);
   else {
     const [result, next] = endText(plan, end, clock.wallMs());
@@ -162,14 +165,34 @@ async function roll(client: RollcallClient, context: CliContext, plan: RolloutPl
 }
 
 /** Without another version, the new one would get all calls. This also catches a misspelt service. */
-async function checkComparable(client: RollcallClient, plan: RolloutPlan, route: Route | undefined): Promise<void> {
+async function checkComparable(
+  client: RollcallClient,
+  { output }: CliContext,
+  plan: RolloutPlan,
+  route: Route | undefined,
+): Promise<void> {
   const { namespace, service, version } = plan;
   const excluded = [version, ...(route?.shares ?? []).flatMap((share) => (share.percent === 0 ? share.version : []))];
   const { instances } = await client.discover({ namespace, service });
-  if (instances.some((each) => !excluded.includes(each.version))) return;
+  if (instances.some((each) => !excluded.includes(each.version))) {
+    const running = instances.map((each) => each.version);
+    // With --start-only, the version is deployed afterwards.
+    if (!plan.startOnly && !running.includes(version))
+      output.message(`warning: no instance has the version ${version}${nearMatchText(version, running)}`);
+    return;
+  }
   const message = `${service} has no instance${instances.length > 0 ? ' of another version that may get calls' : ''}`;
   const hint = 'a rollout compares versions, so start it while the former one runs; deploy a first version without it';
   throw new CliError(exitCodes.notFound, message, hint, { reason: 'UNKNOWN_SERVICE', field: 'service' });
+}
+
+/** A route may already give all calls to a version without instances. The other versions then get them. */
+async function checkRunning(client: RollcallClient, { namespace, service, version }: RolloutPlan): Promise<void> {
+  const { instances } = await client.discover({ namespace, service });
+  if (instances.some((each) => each.version === version)) return;
+  const message = `the route gives ${version} all calls already, but no instance has this version`;
+  const hint = `deploy it, or see \`rollcall route ${service}\``;
+  throw new CliError(exitCodes.notFound, message, hint, { reason: 'UNKNOWN_SERVICE', field: 'version' });
 }
 
 async function warnOfOverload(

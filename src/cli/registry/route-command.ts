@@ -3,7 +3,6 @@ import { durationOf } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { ClientError } from '../../client/client-error.ts';
 import { byMainEndpoint } from '../../client/resolve/main-endpoints.ts';
 import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import type { Route } from '../../client/types.ts';
@@ -11,12 +10,20 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
-import { changedByText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
+import {
+  changedByText,
+  reviewText,
+  shareText,
+  shareWords,
+  type VersionCalls,
+  versionCalls,
+} from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
 import { measuredCalls, printMeasured, windowOption } from './measured-calls.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 import { printRecentCallers } from './recent-callers.ts';
 import { reporterOption, rolloutLines } from './rollout-command.ts';
+import { nearMatchText, unlessRejected, warnIfUnknown } from './unknown-names.ts';
 
 const examples = `
 Examples:
@@ -127,17 +134,33 @@ async function change(
   const shares = present?.route?.shares ?? request.shares;
   const guard = guarded === undefined ? undefined : { version: guardedVersion(shares, guarded), reporters };
   const route = shares.length === 0 ? null : { shares, reviewAfterMs: review ?? present?.route?.reviewAfterMs };
+  const before = await unlessRejected(readRoute(client, namespace, service));
   const set = await client.setPolicy(service, { namespace, route, guard, ifRevision: present?.revision, reason });
   await showPolicySet(context, routes, { service, what: printable(shareWords({ shares }).join(' ')) }, set);
   if (set.endedGuard !== undefined && output.format !== 'json')
     output.message(`that has ended the guard and any rollout of ${set.endedGuard}: nothing rolls it back now`);
-  if (route === null || output.format === 'json') return;
-  try {
-    await showRoute(client, context, service, window);
-  } catch (error) {
-    // The route is set. The caller may just lack permission to read it.
-    if (!(error instanceof ClientError)) throw error;
-  }
+  if (route === null) return;
+  if (output.format !== 'json') await unlessRejected(showRoute(client, context, service, window));
+  const after = await unlessRejected(readRoute(client, namespace, service));
+  if (before === undefined || after === undefined || (await warnIfUnknown(client, context, service))) return;
+  for (const line of unknownVersionLines(before.versions, after.versions)) output.message(line);
+}
+
+/** Warns of each version in the route that is not running. The route has replaced another, so others may get more. */
+function unknownVersionLines(before: readonly VersionCalls[], after: readonly VersionCalls[]): string[] {
+  const running = after.filter(({ registered }) => registered > 0).map(({ version }) => version);
+  const unknown = after.filter(({ registered }) => registered === 0);
+  if (unknown.length === 0) return [];
+  const changes = after.flatMap(({ share, version }) => {
+    const [was, is] = [before.find((each) => each.version === version)?.share ?? 0, share].map(shareText);
+    return was === is ? [] : `${version || '(none)'} from ${was} to ${is}`;
+  });
+  return [
+    ...unknown.map(
+      ({ version }) => `warning: no instance has the version ${version}${nearMatchText(version, running)}`,
+    ),
+    changes.length === 0 ? 'no share has changed' : `shares that have changed: ${changes.join(', ')}`,
+  ];
 }
 
 function guardedVersion(shares: Route['shares'], given: string | true): string {
@@ -151,18 +174,23 @@ function guardedVersion(shares: Route['shares'], given: string | true): string {
   throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10 --guard v2`', { field: 'guard' });
 }
 
-async function showRoute(
-  client: RollcallClient,
-  { namespace, output }: CliContext,
-  service: string,
-  windowMs: number | undefined,
-): Promise<void> {
+async function readRoute(client: RollcallClient, namespace: string, service: string) {
   const { header, policies } = await client.listPolicies({ namespace, service });
   const policy = policies.find(({ route }) => route !== undefined) ?? null;
   const { instances } = await client.discover({ namespace, service });
   const { restoredRevision } = await client.status();
   const choosable = byMainEndpoint(instances, restoredRevision);
   const versions = versionCalls(policy?.route?.shares ?? [], choosable, failOpenIn(policies, service));
+  return { header, policy, versions };
+}
+
+async function showRoute(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  service: string,
+  windowMs: number | undefined,
+): Promise<void> {
+  const { header, policy, versions } = await readRoute(client, namespace, service);
   const listed = policy === null ? undefined : await client.listWatchers(service, { namespace });
   const disobeying = listed?.watchers.filter(({ obeysRoutes }) => !obeysRoutes) ?? [];
   const recent = {

@@ -10,6 +10,7 @@ import { counted } from '../../base/text/quantities.ts';
 import { formatDuration, parseLongDuration, single } from '../values.ts';
 import { checkGivenService } from './instance-options.ts';
 import { endpointsText, historyEndText, recentChanges, timeText } from './recent-changes.ts';
+import { warnIfUnknown } from './unknown-names.ts';
 
 const examples = `
 Examples:
@@ -94,6 +95,7 @@ async function undo(
       );
     if (history.truncated) output.message(`warning: ${historyEndText(history)}`);
   }
+  if (service !== undefined && removals.length === 0) await warnIfUnknown(client, context, service);
   const dryRun = flags.dryRun === true || (flags.yes !== true && (isJson || io.prompt === undefined));
   if (!dryRun && planned.length > 0) {
     await confirmOrThrow(io, flags.yes, 'select fewer instances with a service, --since or --by');
@@ -125,6 +127,13 @@ async function undo(
     throw new CliError(exitCodes.usage, 'nothing was changed without a confirmation', 'add --yes to restore them');
   }
   failIfDenied(rows);
+  const plannedKeys = new Set(planned.map(({ key }) => key));
+  const missed = rows.filter((row) => plannedKeys.has(row.key) && !isRestored(row) && row.outcome !== 'registered');
+  if (missed.length > 0) {
+    const message = `${counted(missed.length, 'instance')} of the preview could no longer be restored`;
+    const hint = 'repeat the command with --dry-run to see why';
+    throw new CliError(exitCodes.conflict, message, hint, { reason: 'CHANGED_MEANWHILE' });
+  }
 }
 
 /** The last removal of each instance, the latest first. */

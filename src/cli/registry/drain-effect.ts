@@ -1,0 +1,59 @@
+import { counted } from '../../base/text/quantities.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { Drain, DrainScope, Instance } from '../../client/types.ts';
+import { hostKey, hostName } from '../../domain/instances/host.ts';
+import { selectorOption } from '../../format/callable-text.ts';
+import type { CliContext } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { nearMatchText, unlessRejected, warnIfUnknown } from './unknown-names.ts';
+
+/** Maximum number of drains listed by name. */
+const namedMax = 5;
+
+/** The values of `instance` and `selector` that must be equal. */
+function compared({ endpoints, id, metadata, version, zone }: Instance, selector: DrainScope): [string, string] {
+  if ('id' in selector) return [id, selector.id];
+  if ('version' in selector) return [version, selector.version];
+  if ('zone' in selector) return [zone, selector.zone];
+  return 'host' in selector ? [hostName(endpoints[0]?.address ?? '', metadata[hostKey]), selector.host] : ['', ''];
+}
+
+export function isSelected(instance: Instance, selector: DrainScope): boolean {
+  const [own, wanted] = compared(instance, selector);
+  return own === wanted;
+}
+
+/** Warns that a selector matches nothing, and names the near match. */
+export async function warnOfNoMatch(
+  client: RollcallClient,
+  context: CliContext,
+  service: string,
+  selector: DrainScope,
+): Promise<void> {
+  if (await warnIfUnknown(client, context, service)) return;
+  const found = await unlessRejected(client.discover({ namespace: context.namespace, service }));
+  const pairs = found?.instances.map((each) => compared(each, selector)) ?? [];
+  const known = pairs.map(([own]) => own);
+  const near = nearMatchText(pairs[0]?.[1] ?? '', known);
+  if (found) context.output.message(`warning: no instance of ${service} matches ${selectorOption(selector)}${near}`);
+}
+
+/**
+ * Reports the selected instances that other drains still cover after an undo. Throws if the undo has returned none.
+ *
+ * @param existed Whether the undo has ended a drain.
+ */
+export function checkUndrained(context: CliContext, selected: readonly Instance[], existed: boolean): void {
+  const undos = selected.flatMap((each) => (each.condition?.drain ? undoOf(context, each, each.condition.drain) : []));
+  if (undos.length === 0) return;
+  const message = `another drain still covers ${undos.length} of ${counted(selected.length, 'instance')}`;
+  const hint = `to end it: ${[...new Set(undos)].slice(0, namedMax).join(', ')}`;
+  if (existed && undos.length < selected.length) context.output.message(`warning: ${message}; ${hint}`);
+  else throw new CliError(exitCodes.conflict, message, hint, { reason: 'STILL_DRAINED' });
+}
+
+function undoOf(context: CliContext, { namespace, service }: Instance, { host, selector }: Drain): string {
+  const scope = host === undefined ? selector : { host };
+  const name = namespace === context.namespace ? service : `${service} --namespace ${namespace}`;
+  return scope ? `\`rollcall drain ${name} ${selectorOption(scope)} --undo\`` : `see \`rollcall explain ${name}\``;
+}

@@ -1,0 +1,71 @@
+// Commands whose effect is missing must fail, or warn if the name may be meant for later.
+import { describe, expect, it } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { Shop } from '../rollout/shop.ts';
+
+const outcome = (code: number, text: string) => ({ code, text: expect.stringContaining(text) });
+
+describe('a route', () => {
+  it.each(['table', 'json'])('that names no running version warns, also at a share of 0 (%s)', async (format) => {
+    const shop = await Shop.start('1.0.0', '1.1.0');
+    expect((await shop.run('route web 1.1.0=10')).text).not.toContain('warning');
+    const { code, text } = await shop.run(`route web v1.1.0=0 --output ${format}`);
+    expect(code).toBe(exitCodes.ok);
+    expect(text).toContain('warning: no instance has the version v1.1.0; did you mean 1.1.0?');
+    expect(text).toMatch(/shares that have changed: (?=.*1\.0\.0 from 90% to 50%)(?=.*1\.1\.0 from 10% to 50%)/);
+  });
+
+  it('that gives all calls to a version without instances is not a finished rollout', async () => {
+    const shop = await Shop.start('v1');
+    await shop.run('route web v2=100');
+    expect(await shop.run('rollout web v2')).toEqual(outcome(exitCodes.notFound, 'no instance has this version'));
+    await shop.add('v2');
+    expect(await shop.run('rollout web v2')).toEqual(outcome(exitCodes.ok, 'promoted'));
+  });
+});
+
+it('a mistyped name gets a warning with the near match', async () => {
+  const shop = await Shop.start('1.1.0');
+  const service = 'warning: wbe has no instance; did you mean web?';
+  for (const [line, text] of [
+    ['route wbe v2=10', service],
+    ['policy wbe --warm-up 1m', service],
+    ['fail-open wbe off', service],
+    ['drain wbe --all --output json', service],
+    ['deregister wbe --id web-1', service],
+    ['drain web --version v1.1.0', 'matches --version v1.1.0; did you mean 1.1.0?'],
+    ['drain web --id web1 --undo', 'did you mean web-1?'],
+    ['deregister web --id web1', 'did you mean web-1?'],
+  ] as const) {
+    expect([line, await shop.run(line)]).toEqual([line, outcome(exitCodes.ok, text)]);
+  }
+});
+
+it('removing a policy says if that of the namespace applies instead', async () => {
+  const shop = await Shop.start('v1');
+  await shop.run('fail-open * off');
+  expect(await shop.run('fail-open web --remove')).toEqual(outcome(exitCodes.ok, "of '*' applies to web: off"));
+});
+
+describe('drain --undo', () => {
+  it.each([
+    [['--id web-1', '--version v1'], 'web --id web-1', exitCodes.conflict, 'web --version v1 --undo'],
+    [['--id web-1'], 'web --all', exitCodes.conflict, 'web --id web-1 --undo'],
+    [['--id web-1', '--all'], 'web --all', exitCodes.ok, 'warning: another drain still covers 1 of 2 instances'],
+    [['--all', '--host 127.0.0.1'], '--host 127.0.0.1', exitCodes.conflict, 'web --all --undo'],
+  ])('after the drains %j, for %s, exits with %i', async (drains, undone, code, text) => {
+    const shop = await Shop.start('v1', 'v2');
+    for (const scope of drains) await shop.run(`drain web ${scope}`);
+    expect(await shop.run(`drain ${undone} --undo`)).toEqual(outcome(code, text));
+  });
+});
+
+it.each([
+  'register web --id a --endpoint m=tcp://10.0.0.1:1 --ttl 25h',
+  `deregister web --id a --reason ${'x'.repeat(5_000)}`,
+])('--dry-run rejects what the real run rejects (%#)', async (line) => {
+  const shop = await Shop.start();
+  const real = await shop.run(line);
+  expect(real.code).toBe(exitCodes.usage);
+  expect(await shop.run(`${line} --dry-run`)).toEqual(real);
+});
