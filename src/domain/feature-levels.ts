@@ -118,6 +118,8 @@ export const featureLevels = {
   revocations: 10,
   /** A registration keeps the failure of the instance that it replaces, if both are checked alike. */
   'kept-failures': 11,
+  /** A service may be exempt from the drain of a whole host. */
+  'drain-exemptions': 11,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -11,6 +11,7 @@ import {
   drainsOf,
   drainTableName,
   encodeDrainCommand,
+  exemptionsOf,
   type ServiceDrain,
   type ServiceName,
 } from '../../core/state-machine/tables/drain-table.ts';
@@ -117,7 +118,8 @@ export class DrainKeeper implements LeaderTask {
       const { endsAtMs, expiresMs, selector, timeMs } = drain;
       const key = serviceKey(drain);
       const line = `${selector.kind}:${selector.value} ${timeMs} ${endsAtMs}\n`;
-      found.set(key, { name: drain, drains: `${found.get(key)?.drains ?? ''}${line}` });
+      const exempt = key === hostsKey ? exemptionsOf(state().table(drainTableName), selector.value).join() : '';
+      found.set(key, { name: drain, drains: `${found.get(key)?.drains ?? ''}${line}${exempt}` });
       if (endsAtMs === 0) continue;
       const id = `${key} ${line}`;
       const lastTick = this.#lastTicks.get(id) ?? this.#nowTick + this.#ticks(expiresMs - timeMs);

@@ -48,7 +48,7 @@ beforeAll(async () => {
   }
   await admin.access.enforce('on');
   team = new RollcallClient({ servers: follower, token: tokens.team, callTimeoutMs: 60_000 });
-  await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 10 || undefined);
+  await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 11 || undefined);
 });
 
 afterAll(async () => {
@@ -88,7 +88,13 @@ it('covers services that arrive later, and stays listed until it ends', async ()
   await add('bank/late', 'n1');
   expect([await countCalled('shop/cart'), await countCalled('bank/late')]).toEqual([0, 0]);
   expect((await run('team', '--namespace shop explain cart')).stdout).toContain(' drain --host n1 --undo`');
-  expect((await run('ops', '--namespace shop drain cart --host n1 --undo')).stderr).toContain('host is still drained');
+  const byId = await run('team', `--namespace shop drain cart --id i${lastPort - 1} --undo`);
+  expect(byId).toMatchObject({
+    exitCode: exitCodes.conflict,
+    stderr: expect.stringContaining('cart --host n1 --undo'),
+  });
+  expect((await run('team', '--namespace shop drain cart --host n1 --undo')).exitCode).toBe(exitCodes.ok);
+  expect([await countCalled('shop/cart'), await countCalled('bank/late')]).toEqual([1, 0]);
   expect((await run('team', 'drain --host n1 --undo')).stderr).toContain('no right to operate everything');
   expect((await team.listDrains()).drains).toMatchObject([{ ...everyService, host: 'n1', allServices: true }]);
 

@@ -48,6 +48,7 @@ const all: readonly Records[] = [
   { level: 10, writes: ['callers web --mode open --allow bulk'], reads: ['callers web'] },
   { level: 10, writes: ['certs revoke leaked'], reads: ['certs revoked'] },
   { level: 10, writes: [apply], reads: [`${apply} --diff`] },
+  { level: 11, writes: ['drain web --host node-1 --undo'], reads: ['discover web'] },
 ];
 
 export function recordsAt(level: number): readonly Records[] {

@@ -10,7 +10,11 @@ import {
 import type { DrainResponse, UndrainResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { Access, type AccessChange } from '../../../src/registry/auth/access.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
+import {
+  drainTableName,
+  encodeDrainCommand,
+  exemptionsMax,
+} from '../../../src/core/state-machine/tables/drain-table.ts';
 import { accessTableName, encodeAccessCommand } from '../../../src/core/state-machine/tables/access-table.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
@@ -162,6 +166,45 @@ describe('a drain', () => {
     await expect(whole).rejects.toThrow('needs feature level 10');
     const search = { host: 'n1', text: '', limit: 1, consistency: 'stale', minRevision: 0 } as const;
     expect(await double.api.inventory.searchInstances(search, caller)).toMatchObject({ canDrainHost: false });
+  });
+
+  describe('of a whole host', () => {
+    const selector = { host: 'n1' };
+    const whole = { namespace: '*', service: '*', selector };
+    const there = { metadata: { 'rollcall-host': 'n1' } };
+    const drained = async (level: number): Promise<TrafficDouble> => {
+      const double = new TrafficDouble({ level });
+      double.register('a', there);
+      await drain(double, whole);
+      return double;
+    };
+
+    it('ends for one service, also for its own drain and later instances, until it is repeated', async () => {
+      const double = await drained(11);
+      await undrain(double, { service: 'other', selector });
+      expect(await callable(double)).toEqual([]);
+      await drain(double, { selector });
+      expect(await undrain(double, { selector })).toMatchObject({ existed: true });
+      expect(await undrain(double, { selector })).toMatchObject({ existed: false });
+      double.register('b', there);
+      expect(await callable(double)).toEqual(['a', 'b']);
+      const request = parseExplain(v1.ExplainRequest.encode({ service: 'web' }).finish());
+      expect((await double.api.explain(request, caller)).drains).toEqual([]);
+      await drain(double, whole);
+      expect(await callable(double)).toEqual([]);
+    });
+
+    it('limits its exemptions, and takes them with it when it ends', async () => {
+      const double = await drained(11);
+      for (let i = 0; i < exemptionsMax; i++) await undrain(double, { service: `s${i}`, selector });
+      await expect(undrain(double, { selector })).rejects.toThrow('that are exempt');
+      await undrain(double, whole);
+      expect(double.replica.state.table(drainTableName).size.followed).toBe(0);
+    });
+
+    it('rejects an exemption below feature level 11', async () => {
+      await expect(undrain(await drained(10), { selector })).rejects.toThrow('needs feature level 11');
+    });
   });
 
   it('needs feature level 6', async () => {

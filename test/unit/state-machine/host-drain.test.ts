@@ -42,6 +42,26 @@ it('the drain of a whole host keeps its format, and marks only the instances the
   expect(drains).toMatchObject([{ ...facts, allServices: true }, undefined]);
 });
 
+it('an exemption keeps its format, and covers only its service', () => {
+  const driver = new Driver();
+  driver.raiseLevel(11);
+  const selector = { kind: 'host', value: '::1' } as const;
+  const put = encodeDrainCommand({ kind: 'put', ...everyService, selector, reason: '', identity: 'cert:op', ttlMs: 0 });
+  driver.apply({ kind: 'change-table', table: drainTableName, command: put });
+  const exempt = encodeDrainCommand({ kind: 'exempt', namespace: 'default', service: 'web', selector });
+  const body = { kind: 'change-table', table: drainTableName, command: exempt } as const;
+  driver.apply(body);
+  for (const service of ['web', 'web2']) {
+    const name = nameOf('a', service, 'default');
+    const spec = rollcall.v1.InstanceSpec.encode({ ...name, endpoints: [{ address: '::1', port: 80 }] }).finish();
+    driver.apply(register(name, { spec }));
+  }
+  golden('drain-exemption-v11.hex', new Map([['exempt', encodeCommand(command(body))]]));
+  const { state } = reload(golden('state-drain-exemption-v11.hex', driver.flush()), driver.state.position);
+  const drains = ['web', 'web2'].map((each) => conditionOf(must(state.view('default', each, 'a'), each))?.drain);
+  expect(drains).toMatchObject([undefined, { allServices: true }]);
+});
+
 it('applies and stores a drain of the longest host, whose characters all need escaping', () => {
   const driver = new Driver();
   driver.raiseLevel(9);

@@ -273,7 +273,11 @@ const onHost = { selector: fc.record({ kind: fc.constant('host' as const), value
 /** Drains of whole hosts, which overlap with those of one service there. */
 export const hostDrainSteps: fc.Arbitrary<TableStep> = fc
   .tuple(drains, fc.record(onHost), fc.constantFrom(everyService, everyService, {}))
-  .map(([drain, host, scope]) => fixed(changeOf(drainTableName, encodeDrainCommand({ ...drain, ...host, ...scope }))));
+  .map(([drain, host, scope]) => {
+    const command: DrainCommand = { ...drain, ...host, ...scope };
+    const isExemption = command.kind === 'remove' && scope !== everyService;
+    return fixed(changeOf(drainTableName, encodeDrainCommand(isExemption ? { ...command, kind: 'exempt' } : command)));
+  });
 
 export function limitHistories(bytes: number): CommandBody {
   return changeOf(retentionTableName, encodeRetentionCommand(bytes));

@@ -36,16 +36,23 @@ export type DrainCommand =
       readonly ttlMs: number;
     } & ServiceName)
   | ({ readonly kind: 'remove'; readonly selector: DrainSelector } & ServiceName)
+  /** Like `remove` for a host, and exempts the service from the present drain of that whole host. From level 11 on. */
+  | ({ readonly kind: 'exempt'; readonly selector: DrainSelector } & ServiceName)
   /** Ignored if an operator has changed the drain since. */
   | ({ readonly kind: 'expire'; readonly selector: DrainSelector; readonly endsAtMs: number } & ServiceName);
 
 export interface DrainResult {
-  readonly outcome: 'changed' | 'absent';
+  /** `full`: an exemption would exceed `exemptionsMax`, so nothing has changed. */
+  readonly outcome: 'changed' | 'absent' | 'full';
 }
 
 export const drainTableName = 'drains';
-/** All records are in one scope, so that the drains of a service, and those that end, are found by their ids. */
+/** Per host. They are removed together with its drain, which must fit into one revision. */
+export const exemptionsMax = 500;
+/** All drains are in one scope, so that the drains of a service, and those that end, are found by their ids. */
 const scope = 'all';
+/** Has an empty record for each service that is exempt from the drain of a whole host. */
+const exemptScope = 'exempt';
 const selector = checked(
   fields<{ kind: DrainSelector['kind']; value: string }>({ kind: word(selectorKinds, 'selector'), value: text }),
   ({ kind, value }) => assert((kind === 'all') === (value === ''), 'a selector without its value'),
@@ -56,8 +63,9 @@ const commandShape = variant<DrainCommand>('change of a drain', {
   put: fields({ ...service, selector, reason: text, identity: text, ttlMs: varint }),
   remove: fields({ ...service, selector }),
   expire: fields({ ...service, selector, endsAtMs: varint }),
+  exempt: fields({ ...service, selector }),
 });
-const resultShape = fields<DrainResult>({ outcome: word(['changed', 'absent'], 'outcome') });
+const resultShape = fields<DrainResult>({ outcome: word(['changed', 'absent', 'full'], 'outcome') });
 const recordShape = fields<{ endsAtMs: number; drain: Uint8Array }>({ endsAtMs: varint, drain: bytes });
 
 /** Drains requested by operators. An instance's condition names its drain: see apply-condition.ts. */
@@ -67,8 +75,10 @@ export const drainTable: Table<DrainCommand, DrainResult> = {
   results: resultShape,
   // Nothing watches these changes: watchers see drains on the instances.
   changesMax: 100,
-  onlyRemoves: ({ kind }) => kind !== 'put',
-  apply: (turn, command) => ({ outcome: change(turn, command) ? 'changed' : 'absent' }),
+  onlyRemoves: ({ kind }) => kind === 'remove' || kind === 'expire',
+  apply: (turn, command) => ({
+    outcome: command.kind === 'exempt' ? exempt(turn, command) : outcomeOf(change(turn, command)),
+  }),
 };
 
 export function encodeDrainCommand(command: DrainCommand): Uint8Array {
@@ -96,6 +106,15 @@ export function hostDrains(table: TableReader): Map<string, ServiceDrain> {
   return new Map(Array.from(drains, (drain) => [drain.selector.value, drain]));
 }
 
+export function isExempt(table: TableReader, name: ServiceName, host: string): boolean {
+  return table.get(exemptScope, exemptionId(name, host)) !== undefined;
+}
+
+/** The ids of a host's exemptions. */
+export function exemptionsOf(table: TableReader, host: string): string[] {
+  return Array.from(recordsWith(table, exemptScope, exemptionsPrefix(host)), ({ id }) => id);
+}
+
 /** Yields all drains, ordered by service name. */
 export function* allDrains(table: TableReader): Generator<ServiceDrain, void, undefined> {
   for (const { id, value } of table.records(scope)) {
@@ -110,8 +129,9 @@ export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Arra
   if (table.count(scope) === 0) return undefined;
   const own = serviceDrainFor(table, name, spec);
   if (own !== undefined || !hasDrains(table, hostsPrefix)) return own;
-  const record = table.get(scope, `${hostsPrefix}${idOf({ kind: 'host', value: hostOf(spec) })}`);
-  return record && recordOf(record.value).drain;
+  const host = hostOf(spec);
+  const record = table.get(scope, `${hostsPrefix}${idOf({ kind: 'host', value: host })}`);
+  return record === undefined || isExempt(table, name, host) ? undefined : recordOf(record.value).drain;
 }
 
 function hasDrains(table: TableReader, prefix: string): boolean {
@@ -131,13 +151,15 @@ function serviceDrainFor(table: TableReader, name: InstanceName, spec: Uint8Arra
   return undefined;
 }
 
-function change(turn: TableTurn, command: DrainCommand): boolean {
+function change(turn: TableTurn, command: Exclude<DrainCommand, { kind: 'exempt' }>): boolean {
   const id = `${prefixOf(command)}${idOf(command.selector)}`;
   if (command.kind === 'put') {
+    const hadExemptions = endExemptions(turn, command);
     const { identity, reason, selector: meant, ttlMs } = command;
     const { replicatedMs, wallMs: timeMs } = turn;
     const isEndless = ttlMs === 0;
-    if (isEndless && turn.allows('drain-repeated') && isRepeat(turn.get(scope, id), command)) return true;
+    const mayKeep = isEndless && !hadExemptions && turn.allows('drain-repeated');
+    if (mayKeep && isRepeat(turn.get(scope, id), command)) return true;
     const expiresMs = isEndless ? 0 : timeMs + ttlMs;
     const reach = isEveryService(command) ? { allServices: true as const } : {};
     const drain = encodeDrain({ selector: meant, reason, identity, timeMs, expiresMs, ...reach });
@@ -148,7 +170,36 @@ function change(turn: TableTurn, command: DrainCommand): boolean {
   if (record === undefined) return false;
   if (command.kind === 'expire' && recordOf(record.value).endsAtMs !== command.endsAtMs) return false;
   turn.remove(scope, id, '');
+  endExemptions(turn, command);
   return true;
+}
+
+function outcomeOf(hasChanged: boolean): DrainResult['outcome'] {
+  return hasChanged ? 'changed' : 'absent';
+}
+
+function exempt(turn: TableTurn, command: Extract<DrainCommand, { kind: 'exempt' }>): DrainResult['outcome'] {
+  const host = command.selector.value;
+  const isHostDrained = turn.get(scope, `${hostsPrefix}${idOf(command.selector)}`) !== undefined;
+  const isNew = isHostDrained && !isEveryService(command) && !isExempt(turn, command, host);
+  if (isNew && exemptionsOf(turn, host).length >= exemptionsMax) return 'full';
+  if (isNew) turn.put(exemptScope, exemptionId(command, host), new Uint8Array(0), '');
+  return outcomeOf(change(turn, { ...command, kind: 'remove' }) || isNew);
+}
+
+/** Exemptions last until the drain of their host ends or is repeated. Returns whether there were any. */
+function endExemptions(turn: TableTurn, command: DrainCommand): boolean {
+  const ids = isEveryService(command) ? exemptionsOf(turn, command.selector.value) : [];
+  for (const id of ids) turn.remove(exemptScope, id, '');
+  return ids.length > 0;
+}
+
+function exemptionsPrefix(host: string): string {
+  return `${encodeURIComponent(host)}/`;
+}
+
+function exemptionId(name: ServiceName, host: string): string {
+  return `${exemptionsPrefix(host)}${prefixOf(name)}`;
 }
 
 /** Whether an identical drain without an expiry already exists. */

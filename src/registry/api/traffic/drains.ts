@@ -16,7 +16,9 @@ import {
   drainsOf,
   drainTableName,
   encodeDrainCommand,
+  exemptionsMax,
   hostDrains,
+  isExempt,
   type ServiceDrain,
 } from '../../../core/state-machine/tables/drain-table.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -76,7 +78,7 @@ export async function changeDrain(
   if (hasNewName(service)) await needFeature(replica, 'service', 'service-underscore', underscore);
   const command: DrainCommand = isPut
     ? { kind: 'put', ...service, selector, reason, identity: actor, ttlMs: request.ttlMs }
-    : { kind: 'remove', ...service, selector };
+    : { kind: await removalKind(replica, request), ...service, selector };
   if (isPut) await checkCaughtUp(replica, () => checkCapacity(replica.state, request, actor));
   const target = isWholeHost ? '*' : serviceTarget(service);
   const result = await writeAllowed(access, replica, {
@@ -87,7 +89,12 @@ export async function changeDrain(
     subject: { method, services: () => [target], target: `${target} (${printed(selector)})` },
   });
   if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
-  const existed = decodeDrainResult(result.result).outcome === 'changed';
+  const { outcome } = decodeDrainResult(result.result);
+  if (outcome === 'full') {
+    const problem = `has ${exemptionsMax} services that are exempt from its drain, the maximum`;
+    throw invalidField('selector.host', `${problem}; end the drain of the whole host`);
+  }
+  const existed = outcome === 'changed';
   const mark = async (name: ServiceName): Promise<number> => {
     const execute: Parameters<typeof markDrained>[0] = (body) =>
       executeFor(caller, replica, { actor, origin, reason, requestId: '', body });
@@ -112,12 +119,23 @@ export async function changeDrain(
   return { existed, revision, instances: countCovered(replica.state, service, selector) };
 }
 
-/** The drains of a service, and those of the whole hosts on which it has an instance. */
+/** Ending a service's drain of a host also exempts it from the drain of that whole host. */
+async function removalKind(replica: Replica, request: UndrainRequest): Promise<'exempt' | 'remove'> {
+  const { kind, value: host } = request.selector;
+  if (kind !== 'host' || isEveryService(request)) return 'remove';
+  await replica.readBarrier();
+  if (!hostDrains(replica.state.table(drainTableName)).has(host)) return 'remove';
+  await needFeature(replica, 'selector.host', 'drain-exemptions', 'is drained as a whole');
+  return 'exempt';
+}
+
+/** The drains of a service, and those of the whole hosts on which it has an instance and is not exempt. */
 export function drainsAffecting(state: Registry, name: ServiceName): ServiceDrain[] {
   const table = state.table(drainTableName);
   const byHost = hostDrains(table);
   const hosts = new Set(byHost.size === 0 ? [] : allViews(state, name).map((view) => hostOf(specOf(view))));
-  return [...drainsOf(table, name.namespace, name.service), ...[...hosts].flatMap((host) => byHost.get(host) ?? [])];
+  const ofHosts = [...hosts].flatMap((host) => (isExempt(table, name, host) ? [] : (byHost.get(host) ?? [])));
+  return [...drainsOf(table, name.namespace, name.service), ...ofHosts];
 }
 
 function* scanHost(
