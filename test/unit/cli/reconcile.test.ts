@@ -20,6 +20,7 @@ interface Fake {
   memberId: string;
   revision: string;
   isReady: boolean;
+  sidecarFails: boolean;
   responds: boolean;
   isHeard: boolean;
   isLearner: boolean;
@@ -43,6 +44,7 @@ const working = {
   hasJoined: true,
   isUnschedulable: false,
   isReady: true,
+  sidecarFails: false,
   responds: true,
   isHeard: true,
   lag: 0,
@@ -99,9 +101,10 @@ class Site {
   #list(): Map<string, Workload> {
     if (this.apiFailures-- > 0) throw new ApiUnavailable('the API server does not respond');
     const found = new Map<string, Workload>();
-    for (const [id, { isReady, isUnschedulable, restarts, revision, startMs }] of this.members) {
+    for (const [id, { isReady, isUnschedulable, restarts, revision, sidecarFails, startMs }] of this.members) {
       const crashes = restarts > 0 ? Math.floor(this.clock.monotonicMs() / 10_000) : 0;
-      const pod = { name: id, uid: `${id}${startMs}`, revision, isReady, isUnschedulable, isTerminating: false };
+      const readiness = { isReady: isReady && !sidecarFails, isMemberReady: isReady };
+      const pod = { name: id, uid: `${id}${startMs}`, revision, ...readiness, isUnschedulable, isTerminating: false };
       const set = { name: `x-${id}`, revision: 'new', volumes: 'data 1Gi' };
       found.set(id, { set, pod: { ...pod, restarts: restarts + crashes, trouble: crashes > 0 ? 'Error: why' : '' } });
     }
@@ -157,6 +160,7 @@ describe('a rollout', () => {
   it.each<[Partial<Fake>, string]>([
     [down, 'gave up after 1m: member b is not ready'],
     [{ ...down, restarts: 1 }, 'pod b keeps failing: Error: why'],
+    [{ sidecarFails: true }, 'member b is not ready'],
     [{ isHeard: false }, 'member b has no contact with the leader'],
     [{ responds: false }, 'member b does not respond: refused'],
     [{ lag: 50_000 }, 'member b has not caught up'],
@@ -170,6 +174,11 @@ describe('a rollout', () => {
   it.each([down, { isHeard: false }, { lag: 50_000 }])('begins with an outdated member that has %j', async (c) => {
     const site = new Site({ a: {}, b: {}, c });
     expect([await site.outcome('run'), site.deleted]).toEqual(['ok', ['c', 'b', 'a']]);
+  });
+
+  it('repairs a sidecar that fails in several pods, beginning with those', async () => {
+    const site = new Site({ a: { sidecarFails: true }, b: {}, c: { sidecarFails: true } });
+    expect([await site.outcome('run'), site.deleted]).toEqual(['ok', ['a', 'c', 'b']]);
   });
 
   it('replaces failed pods without a leader, but no ready one', async () => {
@@ -245,4 +254,20 @@ it('a StatefulSet has no revision until its controller has seen it, and a pod te
     [{ metadata, status: { conditions: [unscheduled] } }],
   );
   expect(found.get('a')).toMatchObject({ set: { revision: undefined }, pod: { trouble: 'Unschedulable: no node' } });
+});
+
+it('a pod names the added container that fails', () => {
+  const metadata = { name: 'x', uid: '1', labels: { 'rollcall/member': 'a' } };
+  const podWith = (status: object): unknown => workloadsOf([], [{ metadata, status }]).get('a')?.pod;
+  const lastState = { terminated: { reason: 'Error', message: 'why' } };
+  const failing = { name: 'added', ready: false, restartCount: 4, state: { waiting: {} }, lastState };
+  const done = { name: 'first', ready: true, restartCount: 0, state: { terminated: { reason: 'Completed' } } };
+  const member = { name: 'member', ready: true, restartCount: 0 };
+  const waiting = { ...member, ready: false, state: { waiting: { reason: 'PodInitializing' } } };
+  const failure = { restarts: 4, trouble: 'container added: Error: why' };
+  expect([
+    podWith({ initContainerStatuses: [done, failing], containerStatuses: [waiting] }),
+    podWith({ initContainerStatuses: [done], containerStatuses: [failing, member] }),
+    podWith({ initContainerStatuses: [done], containerStatuses: [member] }),
+  ]).toMatchObject([{ ...failure, isMemberReady: false }, { ...failure, isMemberReady: true }, { trouble: '' }]);
 });

@@ -28,12 +28,14 @@ export function nextStep({ members }: Plan, observation: Observation): Step {
     const { pod, set } = workloads.get(id) ?? {};
     const peers = view.leader?.members.filter(({ memberId }) => configuredIdOf(memberId) === id) ?? [];
     const isOutdated = set?.revision !== undefined && pod?.isTerminating === false && pod.revision !== set.revision;
-    const trouble = podTrouble({ pod, set }) ?? memberTrouble(id, isVoter, observation);
+    const ofMember = memberTrouble(id, isVoter, observation);
+    const trouble = podTrouble({ pod, set }) ?? ofMember;
     return {
       id,
       isVoter: isVoter || peers.some(({ kind }) => kind !== 'learner'),
       outdated: isOutdated ? pod : undefined,
       isDown: pod?.isReady !== true && !peers.some(({ reachable }) => reachable),
+      hasWorkingMember: pod?.isMemberReady === true && ofMember === undefined,
       awaitsNode: pod?.isUnschedulable === true && view.leader !== undefined && peers.length === 0,
       leads: configuredIdOf(view.leader?.memberId ?? '') === id,
       reason: trouble && `member ${id} ${trouble}`,
@@ -50,7 +52,9 @@ export function nextStep({ members }: Plan, observation: Observation): Step {
   // A new member without a node has no vote yet, and the anti-affinity of outdated pods may be what keeps it out.
   const needed = states
     .filter((state) => state !== next && (state.isVoter || next?.isVoter !== true))
-    .filter(({ awaitsNode }) => !awaitsNode || next === undefined);
+    .filter(({ awaitsNode }) => !awaitsNode || next === undefined)
+    // Otherwise no upgrade could repair a sidecar that fails in all pods.
+    .filter(({ hasWorkingMember, outdated }) => !hasWorkingMember || outdated === undefined);
   const outsiders = (view.leader?.members ?? [])
     .filter(({ kind, reachable }) => kind !== 'learner' && !reachable)
     .filter(({ memberId }) => next !== undefined && !members.some(({ id }) => id === configuredIdOf(memberId)));

@@ -22,9 +22,12 @@ export interface MemberPod {
   readonly uid: string;
   readonly revision: string;
   readonly isReady: boolean;
+  /** Its member is ready, even if a container beside it is not. */
+  readonly isMemberReady: boolean;
   readonly isTerminating: boolean;
   /** No node fits it. */
   readonly isUnschedulable: boolean;
+  /** Of all its containers. */
   readonly restarts: number;
   /** Why it does not run; '' if unknown. */
   readonly trouble: string;
@@ -59,16 +62,20 @@ interface Explained {
   readonly message?: string;
 }
 
+interface ContainerStatus {
+  readonly name: string;
+  readonly ready?: boolean;
+  readonly restartCount: number;
+  readonly state?: { readonly waiting?: Explained; readonly terminated?: Explained };
+  readonly lastState?: { readonly terminated?: Explained };
+}
+
 interface PodObject {
   readonly metadata: Metadata;
   readonly status?: {
     readonly conditions?: readonly (Explained & { readonly type: string; readonly status: string })[];
-    readonly containerStatuses?: readonly {
-      readonly name: string;
-      readonly restartCount: number;
-      readonly state?: { readonly waiting?: Explained; readonly terminated?: Explained };
-      readonly lastState?: { readonly terminated?: Explained };
-    }[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+    readonly containerStatuses?: readonly ContainerStatus[];
   };
 }
 
@@ -142,19 +149,25 @@ export function workloadsOf(sets: readonly SetObject[], pods: readonly PodObject
 }
 
 function podOf({ metadata, status }: PodObject): MemberPod {
-  const { conditions = [], containerStatuses = [] } = status ?? {};
-  const { lastState, restartCount = 0, state } = containerStatuses.find(({ name }) => name === 'member') ?? {};
+  const { conditions = [], containerStatuses = [], initContainerStatuses = [] } = status ?? {};
+  const member = containerStatuses.filter(({ name }) => name === 'member');
+  const containers = [...new Set([...initContainerStatuses, ...member, ...containerStatuses])];
+  // An init container counts as ready once it has succeeded.
+  const { lastState, name = 'member', state } = containers.find(({ ready }) => ready !== true) ?? {};
   const unscheduled = conditions.find((each) => each.type === 'PodScheduled' && each.status === 'False');
   const { message = '', reason = '' } =
     unscheduled ?? state?.terminated ?? (state?.waiting && (lastState?.terminated ?? state.waiting)) ?? {};
+  const cause = [reason, message.trim()].filter((part) => part !== '');
+  const culprit = name === 'member' ? [] : [`container ${name}`];
   return {
     name: metadata.name,
     uid: metadata.uid,
     revision: metadata.labels['controller-revision-hash'] ?? '',
     isReady: conditions.some((each) => each.type === 'Ready' && each.status === 'True'),
+    isMemberReady: member.some(({ ready }) => ready === true),
     isTerminating: metadata.deletionTimestamp !== undefined,
     isUnschedulable: unscheduled !== undefined,
-    restarts: restartCount,
-    trouble: [reason, message.trim()].filter((part) => part !== '').join(': '),
+    restarts: containers.reduce((sum, { restartCount }) => sum + restartCount, 0),
+    trouble: [...culprit, ...cause].join(': '),
   };
 }
