@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { JwtVerifier, type JwtIssuer, type KeySource } from '../registry/auth/jwt-verifier.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { isLoopback } from '../base/net/loopback.ts';
+import { checkServerName } from '../base/net/server-name.ts';
 import { certificatesIn } from './tls-files.ts';
 
 /** Where the JWK set of an issuer is. */
@@ -123,7 +124,7 @@ export class JwtKeys implements KeySource {
     const problem = addressProblem(address);
     if (problem !== undefined) throw new Error(problem);
     const late = new AbortController();
-    const options: RequestOptions = { agent: false, signal: late.signal };
+    const options: RequestOptions = { agent: false, signal: late.signal, checkServerIdentity: checkServerName };
     if (ca !== undefined) options.ca = [...certificatesIn(await fileText(ca), ca)];
     if (tokenFile !== undefined) options.headers = { authorization: `Bearer ${await tokenIn(tokenFile)}` };
     const timer = clock.setTimer(responseMsMax, () => late.abort(), { unref: true });

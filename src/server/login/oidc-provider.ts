@@ -2,6 +2,7 @@ import * as oidc from 'openid-client';
 import { EnvHttpProxyAgent, Agent, fetch } from 'undici';
 import type { Clock } from '../../base/clock.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
+import { checkServerName } from '../../base/net/server-name.ts';
 import { claimAt, type Claims } from './login-claims.ts';
 import type { LoginConfig } from './login-config.ts';
 import { readAuthorities, readClientSecret } from './login-files.ts';
@@ -158,7 +159,7 @@ export class OidcProvider {
 
   readonly #fetch: oidc.CustomFetch = async (url, { body, headers, method, redirect, signal }) => {
     const ca = await readAuthorities(this.#config);
-    const tls = ca === undefined ? {} : { ca };
+    const tls = { checkServerIdentity: checkServerName, ...(ca !== undefined && { ca }) };
     const options = { connect: tls, maxResponseSize: responseBytesMax };
     const isLocal = isLoopback(new URL(url).hostname.replace(/^\[|\]$/g, ''));
     const dispatcher = isLocal ? new Agent(options) : new EnvHttpProxyAgent({ ...options, requestTls: tls });

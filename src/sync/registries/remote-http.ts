@@ -5,6 +5,7 @@ import { createGunzip } from 'node:zlib';
 import { Agent, type Dispatcher, ProxyAgent, request } from 'undici';
 import type * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
+import { checkServerName } from '../../base/net/server-name.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RegistryConfig } from '../config.ts';
 import { SyncError } from '../connector.ts';
@@ -278,7 +279,7 @@ export class RemoteHttp {
       throw new SyncError('the proxy is not a URL; correct HTTPS_PROXY or HTTP_PROXY, or write `proxy: none`');
     void this.#agent?.value.close().catch(() => undefined);
     const timeout = remoteHttpLimits.connectMs;
-    const connect = { timeout, ...tls };
+    const connect = { timeout, checkServerIdentity: checkServerName, ...tls };
     const value =
       proxy === ''
         ? new Agent({ connect })

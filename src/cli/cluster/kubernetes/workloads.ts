@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { json } from 'node:stream/consumers';
+import { checkServerName } from '../../../base/net/server-name.ts';
 import { CliError, exitCodes } from '../../exit-codes.ts';
 import type { Plan } from './plan.ts';
 
@@ -119,8 +120,9 @@ export class KubernetesWorkloads implements Workloads {
       'content-length': Buffer.byteLength(text),
     };
     const signal = AbortSignal.timeout(requestTimeoutMs);
+    const server = { host: this.#host, port: this.#port, ca, checkServerIdentity: checkServerName };
     const [status, value] = await new Promise<[number, unknown]>((resolve, reject) => {
-      request({ host: this.#host, port: this.#port, method, path, headers, ca, signal }, (response) => {
+      request({ ...server, method, path, headers, signal }, (response) => {
         json(response).then((parsed) => resolve([response.statusCode ?? 0, parsed]), reject);
       })
         .on('error', reject)
