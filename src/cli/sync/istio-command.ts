@@ -32,7 +32,7 @@ export function addIstioCommand(parent: Command, io: CliIo): void {
     .option('--host <name>', 'the name that programs in the mesh call (default: SERVICE.rollcall)')
     .option(
       '--port <number>',
-      "the port that they call (default: 80; for TLS, 443; for TCP, the instances' port)",
+      "the port that they call (default: 80; for TLS, 443; for TCP, the instances' common port)",
       (text) => parseInteger(text, 1),
     )
     .option('--address <ip>', 'the virtual address that they call; it tells TCP services on one port apart')

@@ -47,14 +47,14 @@ export function isDnsName(name: string): boolean {
   return name.length <= 253 && name.split('.').every((label) => dnsLabel.test(label));
 }
 
-/** @throws CliError If Istio cannot carry the service's protocol, or its port is ambiguous. */
+/** @throws CliError If Istio cannot carry the service's protocol. */
 export function serviceEntry(exported: ExportedService, options: EntryOptions, warn: Warn): object {
   const endpoints = weighted(exported.endpoints, warn).toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const protocol = protocolOf(endpoints, warn);
   const namesHost = namedProtocols.has(protocol);
   const dnsName = dnsNameOf(exported, options.host === undefined ? warn : undefined);
   const { address, host = `${dnsName}.rollcall`, name = dnsName } = options;
-  const port = options.port ?? defaultPort(endpoints);
+  const port = options.port ?? defaultPort(endpoints, warn);
   if (!namesHost && address === undefined)
     warn(`without DNS capture, sidecars send every connection to port ${port} to this service; set --address`);
   const named = endpoints.find((each) => isIP(each.address) === 0);
@@ -124,17 +124,20 @@ function protocolOf(endpoints: readonly RoutedEndpoint[], warn: Warn): string {
 }
 
 /** One instance with another protocol must not change the port that programs call. */
-function defaultPort(endpoints: readonly RoutedEndpoint[]): number {
+function defaultPort(endpoints: readonly RoutedEndpoint[], warn: Warn): number {
   const named = endpoints.flatMap(({ protocol }) => namedProtocols.get(protocol) ?? []);
-  if (named.length === 0) return commonPort(endpoints);
+  if (named.length === 0) return commonPort(endpoints, warn);
   return named.every((each) => each === 'https' || each === 'tls') ? 443 : 80;
 }
 
-function commonPort(endpoints: readonly RoutedEndpoint[]): number {
+function commonPort(endpoints: readonly RoutedEndpoint[], warn: Warn): number {
   const [port = 0, other] = new Set(endpoints.map((each) => each.port));
   if (other === undefined) return port;
-  const hint = 'set --port to the port that programs in the mesh call';
-  throw new CliError(exitCodes.usage, `the instances have different TCP ports, such as ${port} and ${other}`, hint);
+  warn(
+    `the instances have different TCP ports, such as ${port} and ${other}, so the entry has port 80, ` +
+      'where it can conflict with HTTP services; set --port',
+  );
+  return 80;
 }
 
 /** A label that must be shortened gets a hash, so that the entry of `tail_` does not replace that of `tail`. */

@@ -42,10 +42,16 @@ it.each([
   expect(exported([{ protocol: other }, {}]).spec.ports).toMatchObject([{ protocol, number: 80 }]);
 });
 
-it('rejects UDP, and TCP without a common port', () => {
+it('rejects UDP', () => {
   expect(() => exported([{}, { protocol: 'udp' }])).toThrow('only TCP');
+});
+
+it('gives TCP without a common port the port 80, and warns', () => {
   const tcp = [{ protocol: 'tcp' }, { protocol: 'tcp', port: 1 }];
-  expect(() => exported(tcp)).toThrow('different TCP ports');
+  expect(exported(tcp, { address: '240.1.0.1' })).toMatchObject({
+    spec: { ports: [{ number: 80 }] },
+    warnings: [expect.stringContaining('different TCP ports')],
+  });
   expect(exported(tcp, { port: 7, address: '240.1.0.1' })).toMatchObject({
     spec: { addresses: ['240.1.0.1'], ports: [{ number: 7 }] },
     warnings: [],
