@@ -126,6 +126,8 @@ auth:
 #    nameClaim: preferred_username
 #    # The claim with a person's groups, or its path, such as realm_access.roles. Default: groups
 #    groupsClaim: groups
+#    # Claims that a person needs, each with its accepted values, such as `hd: [example.com]` for Google. Default: {}
+#    requiredClaims: {}
 #    # Further parameters of the request to the provider, such as `prompt: consent`. Default: {}
 #    parameters: {}
 #    # After this time, a person must log in again. Default: 12

@@ -1,6 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import type { ConfigProblem } from '../daemon/config/config-document.ts';
 import type { CheckedConfig } from './config-schema.ts';
+import { loginWarnings } from './login/login-config.ts';
 import { isLoopback } from '../base/net/loopback.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 
@@ -35,6 +36,7 @@ export function warningsOf(config: CheckedConfig): ConfigProblem[] {
     ...memberWarnings(config),
     ...ipv4OnlyListeners(config),
     ...wildcardAdministrators(config),
+    ...loginWarnings(config.auth.oidc),
   ];
 }
 

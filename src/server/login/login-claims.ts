@@ -17,6 +17,35 @@ export function claimAt(claims: Claims, name: string): unknown {
   return value ?? undefined;
 }
 
+/** Throws UNAUTHENTICATED unless each claim has, or lists, one of its accepted values. */
+export function checkRequired(claims: Claims, required: Readonly<Record<string, readonly string[]>>): void {
+  for (const [name, accepted] of Object.entries(required)) {
+    const claim = claimAt(claims, name);
+    const values = typeof claim === 'boolean' ? [claim] : namesIn(claim);
+    if (values.some((value) => accepted.includes(String(value)))) continue;
+    const cause = claim === undefined ? `has no claim "${name}"` : `has another "${name}"`;
+    throw unauthenticated(`your account ${cause}, so auth.oidc.requiredClaims rejects it; use your company's account`);
+  }
+}
+
+/** The hosts of Microsoft Graph. Its user info has only what the ID token has, and firewalls often block it. */
+const graphHosts = [
+  'graph.microsoft.com',
+  'graph.microsoft.us',
+  'dod-graph.microsoft.us',
+  'microsoftgraph.chinacloudapi.cn',
+];
+
+/** Whether the user info at `endpoint` may have a wanted claim that the ID token lacks. */
+export function needsUserInfo(endpoint: string, idToken: Claims | undefined, wanted: readonly string[]): boolean {
+  if (idToken === undefined) return true;
+  const { hostname } = new URL(endpoint);
+  if (graphHosts.includes(hostname)) return false;
+  const missing = wanted.filter((claim) => claimAt(idToken, claim) === undefined);
+  // Google has no groups anywhere.
+  return missing.some((claim) => claim !== 'groups' || hostname !== 'openidconnect.googleapis.com');
+}
+
 /** The person's identity. Throws UNAUTHENTICATED. @param nameClaim '': a verified email address. */
 export function actorOf(claims: Claims, nameClaim: string, warn: (text: string) => void): string {
   const name = claimAt(claims, nameClaim || 'email');

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { listOf } from '../../base/checked-list.ts';
 import { file, wholeNumber } from '../../daemon/config/config-fields.ts';
+import type { ConfigProblem } from '../../daemon/config/config-document.ts';
 import { checkedText } from '../checked-text.ts';
 import { addressProblem, keysAddress } from '../jwt-keys.ts';
 
@@ -8,6 +9,7 @@ import { addressProblem, keysAddress } from '../jwt-keys.ts';
 export type LoginConfig = Readonly<z.output<typeof oidcSchema>>;
 
 const scopesMax = 32;
+const claimValuesMax = 100;
 /** These protect a login, or have a key of their own. */
 const ownParameters: readonly string[] = [
   'client_id',
@@ -44,6 +46,17 @@ export const oidcSchema = z.strictObject({
   }).default([]),
   nameClaim: checkedText('write the name of a claim, such as preferred_username').optional(),
   groupsClaim: checkedText('write the name of a claim, such as groups').default('groups'),
+  requiredClaims: z
+    .record(
+      z.string(),
+      listOf(checkedText('write a value of the claim, such as example.com'), {
+        other: 'write a list of the accepted values, such as [example.com]',
+        empty: 'is empty, so nobody could log in; write the accepted values',
+        max: claimValuesMax,
+        tooMany: `has more than ${claimValuesMax} values`,
+      }),
+    )
+    .default({}),
   parameters: z
     .record(z.string(), checkedText('write the value of the parameter'))
     .superRefine((parameters, context) => {
@@ -54,6 +67,16 @@ export const oidcSchema = z.strictObject({
     .default({}),
   hours: wholeNumber(1, 720, 'hours').default(12),
 });
+
+/** Google also verifies the company address of a private account, which outlives the employment. */
+export function loginWarnings(oidc: LoginConfig | undefined): ConfigProblem[] {
+  if (oidc === undefined || keysAddress(oidc.issuer)?.hostname !== 'accounts.google.com') return [];
+  if (Object.hasOwn(oidc.requiredClaims, 'hd')) return [];
+  const text =
+    'is Google, where private accounts can have addresses of your company; ' +
+    'accept only your own with `requiredClaims: { hd: [example.com] }`';
+  return [{ path: ['auth', 'oidc', 'issuer'], text }];
+}
 
 /** @param absolute Gives the absolute path of a file. */
 export function loginConfigOf(oidc: LoginConfig, absolute: (path: string) => string): LoginConfig {

@@ -13,7 +13,7 @@ import {
   type Renewed,
 } from '../../registry/auth/company-login.ts';
 import type { Identity } from '../../registry/auth/identity.ts';
-import { actorOf, claimAt, groupsOf } from './login-claims.ts';
+import { actorOf, checkRequired, claimAt, groupsOf } from './login-claims.ts';
 import type { LoginConfig } from './login-config.ts';
 import { readKey } from './login-files.ts';
 import { LoginSeals, type Opened, type Sealed, type Session } from './login-seals.ts';
@@ -140,6 +140,7 @@ export class OidcLogin implements CompanyLogin {
 
   async #login(session: Session, person: Person, isNamed: IsNamed, warnings: string[]): Promise<Login> {
     const { actor, endsMs, id, refreshToken } = session;
+    checkRequired(person.claims, this.#options.config.requiredClaims);
     const groups = groupsOf(person.claims, this.#options.config.groupsClaim, isNamed, (text) => warnings.push(text));
     const nowMs = this.#nowMs;
     const renewByMs = Math.min(nowMs + loginLimits.tokenMsMax, expiryOf(person));

@@ -3,16 +3,16 @@ import { EnvHttpProxyAgent, Agent, fetch } from 'undici';
 import type { Clock } from '../../base/clock.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { checkServerName } from '../../base/net/server-name.ts';
-import { claimAt, type Claims } from './login-claims.ts';
+import { type Claims, needsUserInfo } from './login-claims.ts';
 import type { LoginConfig } from './login-config.ts';
 import { readAuthorities, readClientSecret } from './login-files.ts';
 import type { Pending } from './login-seals.ts';
-import { isClientRejected } from './provider-errors.ts';
+import { errorOfUserInfo, isClientRejected } from './provider-errors.ts';
 
 /** What the provider says about a person. */
 export interface Person {
   readonly subject: string;
-  /** Those of the ID token, and of the user info if the ID token lacks name or groups. */
+  /** Those of the ID token, and of the user info if the ID token lacks one that matters. */
   readonly claims: Claims;
   /** Undefined: there was none, which is allowed for a renewal. */
   readonly idToken: oidc.IDToken | undefined;
@@ -83,11 +83,12 @@ export class OidcProvider {
     const tokens = await this.#authenticated(metadata, grant);
     const idToken = tokens.claims();
     const subject = idToken?.sub ?? known ?? '';
-    const { groupsClaim, nameClaim } = this.#config;
+    const { groupsClaim, nameClaim, requiredClaims } = this.#config;
     const names = nameClaim === undefined ? ['email', 'email_verified'] : [nameClaim];
-    const has = (claim: string): boolean => claimAt(idToken ?? {}, claim) !== undefined;
-    const isComplete = has(groupsClaim) && (known !== undefined || names.every(has));
-    const info = isComplete ? {} : await this.#userInfo(metadata, tokens.access_token, subject);
+    const wanted = [groupsClaim, ...Object.keys(requiredClaims), ...(known === undefined ? names : [])];
+    const { userinfo_endpoint: endpoint } = metadata;
+    const isNeeded = endpoint !== undefined && needsUserInfo(endpoint, idToken, wanted);
+    const info = isNeeded ? await this.#userInfo(metadata, tokens.access_token, subject) : {};
     return { subject, claims: { ...info, ...idToken }, idToken, refreshToken: tokens.refresh_token ?? '' };
   }
 
@@ -117,14 +118,13 @@ export class OidcProvider {
   }
 
   async #userInfo(metadata: oidc.ServerMetadata, accessToken: string, subject: string): Promise<Claims> {
-    if (metadata.userinfo_endpoint === undefined) return {};
     try {
       return await oidc.fetchUserInfo(this.#client(metadata, oidc.None()), accessToken, subject);
     } catch (error) {
       // An access token for another resource is not valid here. In an outage, the groups must not just vanish.
       const { cause, status } = error as { readonly cause?: { readonly status?: number }; readonly status?: number };
       if ([400, 401, 403].includes(status ?? cause?.status ?? 0)) return {};
-      throw error;
+      throw errorOfUserInfo(error, this.#config.issuer, metadata.userinfo_endpoint);
     }
   }
 

@@ -33,6 +33,11 @@ export function errorOfProvider(error: unknown, issuer: string): RollcallError {
   return unavailable(issuer, `cannot be used: ${causeOf(error)}`);
 }
 
+/** Names the address, since it may be on another host than the issuer. */
+export function errorOfUserInfo(error: unknown, issuer: string, endpoint: string = ''): RollcallError {
+  return unavailable(issuer, `cannot be used for the user info at ${printable(endpoint)}: ${causeOf(error)}`);
+}
+
 export function unavailable(issuer: string, problem: string): RollcallError {
   return new RollcallError('LOGIN_UNAVAILABLE', `the login provider ${issuer} ${problem}`);
 }

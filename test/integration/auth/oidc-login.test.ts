@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { generateKeyPair, SignJWT } from 'jose';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
+import { needsUserInfo } from '../../../src/server/login/login-claims.ts';
 import { oidcSchema } from '../../../src/server/login/login-config.ts';
 import { OidcLogin } from '../../../src/server/login/oidc-login.ts';
 import { OidcProvider } from '../../../src/server/login/oidc-provider.ts';
@@ -141,6 +142,33 @@ it.each([
   expect(await logIn()).toMatchObject({ identity, groups, warnings: expected });
 });
 
+it('requires claims at each login and renewal, from the ID token or the user info', async () => {
+  const { logIn, login, provider } = await started({ requiredClaims: { hd: ['example.org', 'example.com'] } });
+  const rejection = (cause: string) => ({
+    reason: 'UNAUTHENTICATED',
+    message: expect.stringContaining(cause) as string,
+  });
+  await expect(logIn()).rejects.toMatchObject(rejection('has no claim "hd"'));
+  provider.userInfo = { hd: 'example.com' };
+  const { renewal } = await logIn();
+  provider.idToken = { ...alice, hd: 'example.com.test' };
+  await expect(logIn()).rejects.toMatchObject(rejection('has another "hd"'));
+  await expect(login.renew(renewal, unnamed)).rejects.toMatchObject(rejection('has another "hd"'));
+  provider.idToken = { ...alice, hd: ['other.test', 'example.org'] };
+  expect((await login.renew(renewal, unnamed)).login.identity).toBe('user:alice@example.com');
+});
+
+it.each([
+  ['https://graph.microsoft.com/oidc/userinfo', {}, false],
+  ['https://openidconnect.googleapis.com/v1/userinfo', { email: 'a@b' }, false],
+  ['https://openidconnect.googleapis.com/v1/userinfo', {}, true],
+  ['https://a.test/me', { email: 'a@b' }, true],
+  ['https://a.test/me', alice, false],
+  ['https://a.test/me', undefined, true],
+])('needs the user info of %s for the ID token %j: %s', (endpoint, idToken, isNeeded) => {
+  expect(needsUserInfo(endpoint, idToken, ['email', 'groups'])).toBe(isNeeded);
+});
+
 it('keeps the groups that roles name, in a token that passes a proxy', async () => {
   const { logIn, provider } = await started();
   provider.idToken = {
@@ -157,7 +185,7 @@ it('keeps the groups that roles name, in a token that passes a proxy', async () 
 it.each([
   [{ idToken: { ...alice, aud: 'grafana' } }, 'LOGIN_UNAVAILABLE', '"aud"'],
   [{ idToken: { ...alice, nonce: 'other' } }, 'LOGIN_UNAVAILABLE', '"nonce"'],
-  [{ idToken: {}, userInfo: 503 }, 'LOGIN_UNAVAILABLE', 'status 503'],
+  [{ idToken: {}, userInfo: 503 }, 'LOGIN_UNAVAILABLE', '/me: it responds with status 503'],
   [{ idToken: {}, userInfo: { ...alice, sub: '43' } }, 'LOGIN_UNAVAILABLE', '"sub"'],
   [{ secretIn: 'nowhere' }, 'LOGIN_UNAVAILABLE', 'clientSecretFile'],
   [{ metadata: { issuer: 'https://a.test/o/' } }, 'LOGIN_UNAVAILABLE', 'calls itself "https://a.test/o/"'],

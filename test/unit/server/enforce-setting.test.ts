@@ -34,3 +34,12 @@ it.each([
 it('an administrator with a wildcard causes a warning', () => {
   expect(configOf('jwt:i:alice, "jwt:i:*"').warnings).toMatchObject([{ field: 'auth.administrators[1]' }]);
 });
+
+it.each([
+  ['https://accounts.google.com', 'parameters: { hd: example.com }', [expect.stringContaining('requiredClaims')]],
+  ['https://accounts.google.com', 'requiredClaims: { hd: [example.com] }', []],
+  ['https://login.example.com', '', []],
+])('warns if %s with "%s" accepts private accounts', (issuer, more, warnings) => {
+  const auth = `auth: { oidc: { issuer: "${issuer}", clientId: c, keyFile: k, ${more} } }`;
+  expect(memberConfigOf(`${member}\n${auth}\n`, 'a.yaml', root).warnings.map(({ text }) => text)).toEqual(warnings);
+});
