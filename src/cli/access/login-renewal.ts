@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CredentialOrders, Login } from '../../client/admin/credential-orders.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { RollcallClient } from '../../client/client.ts';
-import { CliError, exitCodes } from '../exit-codes.ts';
+import { withHint } from '../cluster/operation-errors.ts';
+import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { type LoginSettings, type StoredLogin, writePrivately } from './stored-login.ts';
 
@@ -73,8 +74,11 @@ export async function keepRenewed(
     isRefused = (error as Partial<ClientError>).code === 'UNAUTHENTICATED';
   };
   await renewIfDue(login, timeoutMs).catch((error: unknown) => {
-    if (Date.now() >= (renewalOf(login)?.expiresMs ?? 0)) throw error;
-    warn(error);
+    if (Date.now() < (renewalOf(login)?.expiresMs ?? 0)) return warn(error);
+    if (!(error instanceof ClientError) || error.reason !== 'LOGIN_UNAVAILABLE') throw error;
+    // Dex reports a removed person as its own failure.
+    const failure = cliErrorOf(error);
+    throw withHint(failure, `${failure.hint}; if the provider works, run \`rollcall login\``);
   });
   let timer: NodeJS.Timeout | undefined;
   const lookLater = (): void => {

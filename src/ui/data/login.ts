@@ -40,7 +40,7 @@ const ending = new Stored<string>('localStorage', 'ending');
 
 let announced = '';
 let notice = '';
-let renewing: Promise<Error | undefined> | undefined;
+let renewing: Promise<RejectedError | undefined> | undefined;
 
 /** Why the last login has failed or ended; '': it has not. */
 export function loginNotice(): string {
@@ -65,8 +65,10 @@ export async function currentToken(): Promise<string> {
   // While the provider is slow or down, the present token still works.
   if (Date.now() < known.expiresMs) return known.token;
   const failure = await renewing;
-  if (failure !== undefined) throw failure;
-  return login.value?.token ?? '';
+  if (failure === undefined) return login.value?.token ?? '';
+  // The views stop after a denial, so a later renewal must start them again.
+  if (failure.status === 401) announced = '';
+  throw failure;
 }
 
 export function signInWithToken(text: string): void {
@@ -120,7 +122,7 @@ async function finishLogin(query: string): Promise<void> {
 }
 
 /** Resolves with the error if a later attempt may succeed. */
-async function renewInOneTab(): Promise<Error | undefined> {
+async function renewInOneTab(): Promise<RejectedError | undefined> {
   try {
     // A provider may accept its refresh token only once. Browsers have no locks over plain HTTP.
     await ('locks' in navigator ? renewWithLock() : renew());
@@ -128,8 +130,9 @@ async function renewInOneTab(): Promise<Error | undefined> {
     return undefined;
   } catch (error) {
     setTimeout(() => (renewing = undefined), renewAgainMs);
-    // With the status 400, a stream would give up.
-    return new RejectedError({ status: 503, detail: `The login cannot be renewed: ${(error as Error).message}` });
+    // Dex reports a removed person as its own failure, so offer the sign-in. With the status 503, views keep trying.
+    const status = error instanceof RejectedError && error.reason === 'LOGIN_UNAVAILABLE' ? 401 : 503;
+    return new RejectedError({ status, detail: `The login cannot be renewed: ${(error as Error).message}` });
   }
 }
 
@@ -161,7 +164,7 @@ async function renew(): Promise<void> {
     if (!isCurrent()) return;
     if (response.problem !== '') {
       login.value = { ...known, renewal: response.login.renewal };
-      throw new Error(response.problem);
+      throw new RejectedError({ status: 503, detail: response.problem, reason: 'LOGIN_UNAVAILABLE' });
     }
     store(response);
     announceChange();

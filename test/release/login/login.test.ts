@@ -113,6 +113,7 @@ describe.skipIf(!hasBrowser)('the web UI below the path of a proxy', () => {
     company.outage.isOn = true;
     onTestFinished(() => void (company.outage.isOn = false));
     await expect.poll(textOf(page), eventually).toContain('The login cannot be renewed');
+    await expect.poll(textOf(page), eventually).toContain('Sign in at');
     company.outage.isOn = false;
     await expect.poll(textOf(page), eventually).not.toContain('cannot be renewed');
     await expect.poll(textOf(page), eventually).toContain('checkout');

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 
 interface Tab {
   currentToken(): Promise<string>;
+  resumeLogin(): Promise<void>;
 }
 
 /** The renewals that the member has received. */
@@ -58,4 +59,26 @@ it('renews a login in one tab, and keeps the lock until the others can see the r
   await vi.runAllTimersAsync();
   expect(await shared).toBe('token-1');
   expect([renewals, isLocked]).toEqual([['renewal-0'], false]);
+});
+
+it.each([
+  ['LOGIN_UNAVAILABLE', 401, 1],
+  ['OVERLOADED', 503, 0],
+])('after a renewal fails with %s, reports %d and keeps the login', async (reason, status, restarts) => {
+  const tab = await openTab(reason);
+  vi.useFakeTimers();
+  const dispatchEvent = vi.fn<() => boolean>();
+  vi.stubGlobal('window', {
+    ...(Reflect.get(globalThis, 'window') as object),
+    dispatchEvent,
+    addEventListener: () => undefined,
+  });
+  vi.stubGlobal('document', { hidden: false });
+  await tab.resumeLogin();
+  const problem = JSON.stringify({ status: 400, reason, detail: 'it has failed' });
+  const failure = new Response(problem, { status: 400, headers: { 'content-type': 'application/problem+json' } });
+  vi.spyOn(globalThis, 'fetch').mockResolvedValueOnce(failure);
+  await expect(tab.currentToken()).rejects.toMatchObject({ status });
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect([await tab.currentToken(), dispatchEvent.mock.calls.length]).toEqual(['token-1', restarts]);
 });
