@@ -6,7 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.rollcall.CallerContract;
+import java.net.ConnectException;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
@@ -161,6 +163,35 @@ class SecureMvcTest extends CallerContract {
             "/");
     var template = full.getBean(RestTemplate.class);
     assertEquals("front", answering(() -> template.getForObject(url, String.class)));
+  }
+
+  @Test
+  void passesLaterInterceptorsAgainInARetry() throws Exception {
+    var seen = new ArrayList<List<String>>();
+    var rest =
+        bare.getBean("rest", RestClient.Builder.class)
+            .clone()
+            .defaultHeader("Content-Encoding", "identity")
+            .defaultHeader("Mark", "first")
+            .requestInterceptor(
+                (request, body, next) -> {
+                  request.getHeaders().add("Mark", "later");
+                  seen.add(List.copyOf(request.getHeaders().get("Mark")));
+                  if (seen.size() == 1) {
+                    throw new ConnectException();
+                  }
+                  return next.execute(request, "changed".getBytes(StandardCharsets.UTF_8));
+                })
+            .build();
+    for (String service :
+        List.of(
+            service(null, identities.elsewhere(), identities.elsewhere()),
+            service("web", identities.instance("web"), identities.instance("web")))) {
+      seen.clear();
+      var post = rest.post().uri(url(service, "/echo")).body("ordered");
+      assertEquals("changed", answering(() -> post.retrieve().body(String.class)));
+      assertEquals(List.of(List.of("first", "later"), List.of("first", "later")), seen);
+    }
   }
 
   private ConfigurableApplicationContext run(

@@ -9,7 +9,7 @@ import org.springframework.util.ReflectionUtils;
 
 /**
  * Reads and copies the objects of Spring's clients, which offer no way to replace the transport of
- * one call. Only calls with mutual TLS depend on this, and they fail unsent if a field is missing.
+ * one call. Calls with mutual TLS depend on this, and they fail unsent if a field is missing.
  */
 final class Internals {
   private static final SpringObjenesis BLANK = new SpringObjenesis();

@@ -80,12 +80,14 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
         Pick.isIdempotent(
             original.getMethod().name(), name -> original.getHeaders().getFirst(name) != null);
     Pick pick = firstPick(serviceId, "https".equals(original.getURI().getScheme()));
+    var repeatable = new RepeatableRequest<>(http);
     while (true) {
       try {
+        var attempt = repeatable.nextAttempt();
         T result =
             pick.tls()
-                .map(tls -> new SecureRequests(serviceId, tls).request(request))
-                .orElse(request)
+                .map(tls -> new SecureRequests(serviceId, tls).request(attempt))
+                .orElse(attempt)
                 .apply(new RollcallInstance(serviceId, pick));
         Outcome outcome =
             pick.doneWithHttpStatus(
