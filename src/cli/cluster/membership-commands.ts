@@ -5,13 +5,12 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Membership } from '../../client/types.ts';
 import type { CliContext, CliIo } from '../context.ts';
-import { configuredIdOf } from '../../domain/member-ids.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
 import type { ForceFlags } from './force.ts';
 import { confirmForce, withForce } from './force.ts';
 import { showMembership, warnIfEvenVoters } from './membership-table.ts';
-import { operationErrorOf } from './operation-errors.ts';
+import { checkGone, operationErrorOf } from './operation-errors.ts';
 import type { ReasonFlags } from './reason-option.ts';
 import { withReason } from './reason-option.ts';
 
@@ -81,8 +80,18 @@ function addAdd(cluster: Command, io: CliIo): void {
       const membership = await ordered(context, (client) =>
         client.cluster.addMember({ peerAddress, learnerOnly, reason }),
       );
+      if (learnerOnly) checkLearner(membership, peerAddress);
       await printMembership(context, membership, addedText(membership, peerAddress));
     });
+}
+
+/** Members accept the addition of a voter without an effect, so that it can be repeated. */
+function checkLearner({ members }: Membership, peerAddress: string): void {
+  const voter = members.find((member) => member.peerAddress === peerAddress && member.kind !== 'learner');
+  if (voter === undefined) return;
+  const message = `${voter.memberId} (${peerAddress}) is already a voter, and cannot become a learner again`;
+  const hint = 'keep it, or remove it and start a member with a new id, with --join and --learner';
+  throw new CliError(exitCodes.conflict, message, hint);
 }
 
 function addedText({ members }: Membership, peerAddress: string): string {
@@ -128,14 +137,6 @@ function addRemove(cluster: Command, io: CliIo): void {
       checkGone(membership, memberId);
       await printMembership(context, membership, `removed ${memberId}: its id can never be used again`);
     });
-}
-
-/** The id of a member that has joined again counts as removed, so its removal succeeds without an effect. */
-function checkGone({ members }: Membership, removedId: string): void {
-  const { memberId } = members.find((member) => configuredIdOf(member.memberId) === removedId) ?? {};
-  if (memberId === undefined || memberId === removedId) return;
-  const message = `${removedId} has joined again as ${memberId}, which is still a member`;
-  throw new CliError(exitCodes.conflict, message, `remove that: \`rollcall cluster remove ${memberId}\``);
 }
 
 function addTransfer(cluster: Command, io: CliIo): void {

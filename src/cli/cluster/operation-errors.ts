@@ -1,4 +1,6 @@
 import { ClientError } from '../../client/client-error.ts';
+import type { Membership } from '../../client/types.ts';
+import { configuredIdOf } from '../../domain/member-ids.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 
 const members = 'rollcall cluster members';
@@ -37,6 +39,14 @@ export function operationErrorOf(error: unknown): unknown {
   if (error.reason !== 'MEMBERSHIP_REFUSED') return cliError;
   const problem = problemOf(error);
   return withHint(cliError, hints[problem] ?? cliError.hint, exitCodeByProblem[problem]);
+}
+
+/** The id of a member that has joined again counts as removed, so its removal succeeds without an effect. */
+export function checkGone({ members }: Membership, removedId: string, successorId?: string): void {
+  const { memberId } = members.find((member) => configuredIdOf(member.memberId) === removedId) ?? {};
+  if (memberId === undefined || memberId === removedId || memberId === successorId) return;
+  const message = `${removedId} has joined again as ${memberId}, which is still a member`;
+  throw new CliError(exitCodes.conflict, message, `remove that: \`rollcall cluster remove ${memberId}\``);
 }
 
 /** Whether a promotion was rejected because the learner has not caught up. */

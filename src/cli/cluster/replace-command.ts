@@ -9,7 +9,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import type { ForceFlags } from './force.ts';
 import { confirmForce, withForce } from './force.ts';
 import { showMembership, warnIfEvenVoters } from './membership-table.ts';
-import { isLagging, operationErrorOf } from './operation-errors.ts';
+import { checkGone, isLagging, operationErrorOf } from './operation-errors.ts';
 import type { ReasonFlags } from './reason-option.ts';
 import { withReason } from './reason-option.ts';
 import { counted } from '../../base/text/quantities.ts';
@@ -49,6 +49,7 @@ export function addReplaceCommand(cluster: Command, io: CliIo): void {
       const { reason = '' } = flags;
       const wanted = { memberId, byMemberId, force, reason };
       const membership = await withRetryNotices(context, (client) => new Replacement(context, client, wanted).run());
+      checkGone(membership, memberId, byMemberId);
       await showMembership(context, membership, `${byMemberId} has taken the place of ${memberId}`);
       warnIfEvenVoters(context, membership);
     });

@@ -128,8 +128,19 @@ describe('cluster add, promote, remove', () => {
     // The member at that address is already a voter, so nothing changes.
     admin.changeMembership = async () => admin.current;
     expect(lines((await cluster('add', 'b:1')).stdout)[0]).toBe('b (b:1) is already a voter');
+    expect(await cluster('add', 'b:1', '--learner')).toMatchObject({ exitCode: exitCodes.conflict, stdout: '' });
     const moved = await cluster('add', 'b:2');
     expect(lines(moved.stdout)[0]).toBe('the member at b:2 already belongs to the cluster');
+  });
+
+  it.each([
+    [['remove', 'c'], exitCodes.conflict],
+    [['replace', 'c', 'b'], exitCodes.conflict],
+    [['replace', 'c', 'c.4f09c2d1'], exitCodes.ok],
+  ])('exits after %j with %d while c has joined again', async (args, exitCode) => {
+    const members = ['a', 'b', 'c.4f09c2d1'].map((id) => recordedMember(id));
+    admin.changeMembership = async () => ({ ...admin.current, members, removedIds: ['c'] });
+    expect((await cluster(...args)).exitCode).toBe(exitCode);
   });
 
   it('removes a member, and explains the consequences', async () => {
