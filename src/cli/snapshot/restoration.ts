@@ -153,11 +153,12 @@ export class Restoration {
   /** Overwriting a lock that is in use could give it a second holder, so the write is conditional. */
   async #writeLock(namespace: string, { after, before, outcome }: KeyStep): Promise<void> {
     const { client, dryRun, onStep, reason } = this.#options;
-    let problem = before === undefined ? '' : lockProblemOf(before);
+    const problem = before === undefined ? '' : lockProblemOf(before);
     const rejections = await rejectionsOf(dryRun || problem !== '' ? [] : [after], async (then) => {
       const compare = { [after.put]: before?.version ?? 0 };
       const { succeeded } = await client.config.txn({ namespace, compare, then, checkSchema: false, reason });
-      if (!succeeded) problem = 'it is a lock, and changed during the restore';
+      if (succeeded) return;
+      throw new CliError(exitCodes.conflict, 'it is a lock, and changed during the restore', 'repeat the command');
     });
     const step = { kind: 'key', namespace, name: after.put, problem } as const;
     await onStep({ ...step, outcome: problem === '' ? keyOutcomes[outcome] : 'skipped' }, rejections.get(after));

@@ -1,6 +1,8 @@
 import { printable } from '../../base/text/printable.ts';
+import type { ObjectName } from '../../domain/applied.ts';
+import { permissionWarnings } from '../access/preview-permissions.ts';
 import { type CliContext, withRetryNotices } from '../context.ts';
-import { CliError } from '../exit-codes.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../../base/text/quantities.ts';
 import type { Change, LeasedService, Step, RestoreMode } from './restore-plan.ts';
 import { chunksOf } from './snapshot-file.ts';
@@ -44,12 +46,16 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
   const dryRun = flags.dryRun === true;
   const changes: Change[] = [];
   const counts = { added: 0, changed: 0, unchanged: 0, kept: 0, skipped: 0, refused: 0 };
+  const planned: ObjectName<string>[] = [];
   let firstRejection: CliError | undefined;
   const onStep = async (step: Step, rejection: CliError | undefined): Promise<void> => {
     const outcome = rejection === undefined ? step.outcome : 'refused';
     firstRejection ??= rejection;
     counts[outcome] += 1;
     if (outcome === 'unchanged') return;
+    if (dryRun && (outcome === 'added' || outcome === 'changed')) {
+      planned.push({ kind: step.kind === 'key' ? 'setting' : 'instance', namespace: step.namespace, name: step.name });
+    }
     const change: Change = { ...step, outcome, problem: rejection?.message ?? step.problem ?? '' };
     if (output.format === 'json') changes.push(change);
     else await output.lines([lineOf(change)]);
@@ -83,6 +89,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     try {
       await eachPair(chunksOf(file, context), file, (pair) => restoration.take(pair));
       await restoration.finish();
+      for (const each of await permissionWarnings(client, planned)) output.message(`warning: ${each}`);
       return restoration.leased;
     } catch (error) {
       if (counts.added + counts.changed > 0 && !dryRun) {
@@ -93,6 +100,10 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     }
   });
   await report(leftOut);
+  if ((flags.keys || flags.services) && leftOut.length === 0 && Object.values(counts).every((count) => count === 0)) {
+    const hint = 'check the prefix and the namespace; without a prefix, --dry-run lists all that differs';
+    throw new CliError(exitCodes.notFound, 'nothing in the backup matches', hint);
+  }
   if (firstRejection === undefined) return;
   const hint = 'the lines that begin with ! say why; restore the rest with --keys or --services';
   throw new CliError(
@@ -126,8 +137,6 @@ function printSummary(
     output.message(`not restored: ${counted(instances, 'leased instance')} of ${namespace}/${service}`);
   }
   if (flags.keys === undefined && flags.services === undefined) output.message(neverRestored);
-  else if (leased.length === 0 && Object.values(counts).every((count) => count === 0))
-    output.message('note: nothing in the backup matches; check the prefix and the namespace');
 }
 
 const signs: Readonly<Record<Change['outcome'], string>> = {

@@ -105,15 +105,15 @@ async function saveToOutput(context: CliContext, flags: Flags): Promise<void> {
     const hint = 'name a file, or send the output into a file or another program';
     throw new CliError(exitCodes.usage, 'cannot write a binary backup to a terminal', hint, { field: 'file' });
   }
-  const gone = io.readerGone();
-  try {
-    await withRetryNotices(context, (client) =>
-      save(context, client, { file: 'the backup', ...flags }, (bytes) => output.data(bytes), gone),
-    );
-  } catch (error) {
-    // As in every command, a closed pipe is not a failure.
-    if (!gone.aborted) throw error;
-  }
+  // Unlike in other commands, a closed pipe is a failure: a part of a backup is worthless.
+  const write = async (bytes: Uint8Array): Promise<void> => {
+    const error = await new Promise<Error | null | undefined>((done) => io.stdout.write(bytes, done));
+    if (!error) return;
+    const message = `the backup is incomplete, since standard output could not be written: ${error.message}`;
+    const hint = 'check the disk, or the program that reads it; then save it again';
+    throw new CliError(exitCodes.other, message, hint, { reason: 'OUTPUT_FAILED' });
+  };
+  await withRetryNotices(context, (client) => save(context, client, { file: 'the backup', ...flags }, write));
 }
 
 /** Verifies the backup while downloading, so that a bad one is noticed while a good one can still be made. */
@@ -122,13 +122,11 @@ async function save(
   client: RollcallClient,
   { file, stale }: Flags & { readonly file: string },
   write: (bytes: Uint8Array) => Promise<void>,
-  gone?: AbortSignal,
 ): Promise<SnapshotContent> {
   // Loaded only here: no other command needs it.
   const { contentOf } = await import('./snapshot-content.ts');
-  const signals = [io.interrupted(), ...(gone === undefined ? [] : [gone])];
   const progress = new ProgressLine(io.stderr, output.format === 'table');
-  const options = { consistency: stale === true ? 'stale' : 'linearizable', signal: AbortSignal.any(signals) } as const;
+  const options = { consistency: stale === true ? 'stale' : 'linearizable', signal: io.interrupted() } as const;
   async function* written(): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const { data, expectedBytes } of client.cluster.backup(options)) {
       await write(data);

@@ -87,3 +87,19 @@ describe('an imported token', () => {
     expect((await cli('token', 'list')).stdout).not.toMatch(/^bad /m);
   });
 });
+
+it('a dry run warns a token that may only read, and succeeds', async () => {
+  const [backup, reader] = [scratch.file('backup'), scratch.file('reader')];
+  await cli('config', 'set', 'k', 'old');
+  await cli('snapshot', 'save', backup);
+  await cli('config', 'set', 'k', 'new');
+  writeFileSync(reader, (await cli('token', 'create', 'reader')).stdout);
+  await cli('role', 'set', 'reader', '--allow', 'read=*', '--allow', 'read=key:*', '--for', 'token:reader');
+  await cli('role', 'enforce', 'on');
+  const preview = ['snapshot', 'restore', backup, '--into-running', '--dry-run'];
+  expect((await cli(...preview)).stderr).not.toContain('would fail');
+  expect(await cli(...preview, '--token-file', reader)).toMatchObject({
+    exitCode: exitCodes.ok,
+    stderr: expect.stringMatching(/the real run would fail: .*configure=key:default\/k/) as string,
+  });
+});

@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { PassThrough } from 'node:stream';
+import { PassThrough, Writable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { NewFile } from '../../../src/base/new-file.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
@@ -108,6 +108,14 @@ describe('rollcall snapshot save', () => {
     const terminal = Object.assign(new Captured(), { isTTY: true });
     expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout: terminal }))).toBe(exitCodes.usage);
     expect(terminal.text).toBe('');
+  });
+
+  it('fails if the reader of standard output has gone', async () => {
+    const stdout = new Writable({ write: (_bytes, _encoding, done) => done(new Error('write EPIPE')) });
+    stdout.on('error', () => undefined);
+    const stderr = new Captured();
+    expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout, stderr }))).toBe(exitCodes.other);
+    expect(stderr.text).toContain('the backup is incomplete');
   });
 
   it('shows a progress line on a terminal, and erases it', async () => {
@@ -257,7 +265,10 @@ describe('rollcall snapshot restore', () => {
       '--keys',
       'web/',
     ];
-    expect((await cli(...restore)).stderr).toMatch(/only other,.* 0 unchanged.*nothing in the backup matches/s);
+    expect(await cli(...restore)).toMatchObject({
+      exitCode: exitCodes.notFound,
+      stderr: expect.stringMatching(/only other,.* 0 unchanged.*nothing in the backup matches/s) as string,
+    });
     expect((await cli(...restore, '--namespace', namespace)).stderr).toMatch(/^0 .* 3 unchanged\n$/);
   });
 
