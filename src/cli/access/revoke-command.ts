@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { normalSerial } from '../../domain/security/certificate-serial.ts';
+import type { Revocation } from '../../client/admin/credential-orders.ts';
+import { issuedMsOf, normalSerial } from '../../domain/security/certificate-serial.ts';
 import { clientIn } from '../../domain/security/certificate-names.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -74,33 +75,57 @@ async function revoke(context: CliContext, given: string | undefined, flags: Fla
   const exceptSerial = except === undefined ? '' : (certificate?.serial ?? '');
   checkForce(flags, name, serial);
   const issuer = certificate?.issuer ?? '';
-  const { changed, isMember, isNamed, others } = await withRetryNotices(context, async ({ access, cluster }) => {
-    const known = exceptSerial === '' && !undo ? [] : await access.credentials.revocations();
-    if (exceptSerial !== '' && known.some((each) => each.name === name && each.serial === exceptSerial)) {
-      const hint = `name a new certificate, or first run \`rollcall certs revoke ${name} --serial ${exceptSerial} --undo\``;
-      throw new CliError(exitCodes.conflict, `${except} is revoked by its serial number`, hint, { field: 'except' });
-    }
-    const { enforcement, roles } = await access.roles();
-    return {
-      others: known.filter((each) => each.name === name && each.serial !== serial),
-      isMember: (await cluster.members()).members.some(({ memberId }) => memberId === name),
-      isNamed: enforcement !== 'on' || roles.some(({ identities }) => identities.includes(`cert:${name}`)),
-      changed: await access.credentials.revokeCertificate({ name, serial, exceptSerial, undo, issuer }),
-    };
-  });
+  const { changed, isEnforced, isMember, isNamed, others } = await withRetryNotices(
+    context,
+    async ({ access, cluster }) => {
+      const known = exceptSerial === '' && !undo ? [] : await access.credentials.revocations();
+      if (exceptSerial !== '' && known.some((each) => each.name === name && each.serial === exceptSerial)) {
+        const hint = `name a new certificate, or first run \`rollcall certs revoke ${name} --serial ${exceptSerial} --undo\``;
+        throw new CliError(exitCodes.conflict, `${except} is revoked by its serial number`, hint, { field: 'except' });
+      }
+      const { enforcement, roles } = await access.roles();
+      return {
+        others: known.filter((each) => each.name === name && each.serial !== serial),
+        isMember: (await cluster.members()).members.some(({ memberId }) => memberId === name),
+        isEnforced: enforcement === 'on',
+        isNamed: roles.some(({ identities }) => identities.includes(`cert:${name}`)),
+        changed: await access.credentials.revokeCertificate({ name, serial, exceptSerial, undo, issuer }),
+      };
+    },
+  );
   const what = serial === '' ? `the certificates of ${name}` : `the certificate ${serial} of ${name}`;
   if (undo && !changed) {
     throw new CliError(exitCodes.notFound, `there is no revocation of ${what}`, 'see `rollcall certs revoked`');
   }
   const kept = except === undefined ? '' : `, except ${except}`;
   context.output.message(undo ? `removed the revocation of ${what}` : `revoked ${what}${kept}`);
-  if (undo && others.length > 0)
-    context.output.message(`note: other revocations of ${name} still apply; see \`rollcall certs revoked\``);
-  if (!undo && isMember)
-    context.output.message(`note: this does not affect the member ${name}; for its key, see docs/operating/tls.md`);
-  // The cluster does not know which certificates exist, so a typing error would go unnoticed.
-  if (!undo && !isNamed && file === undefined)
-    context.output.message(`note: no role names cert:${name}; check the name`);
+  if (undo) {
+    checkValidAgain(others, { serial, issuedMs: certificate?.issuedMs ?? 0 });
+    if (others.length > 0)
+      context.output.message(`note: other revocations of ${name} still apply; see \`rollcall certs revoked\``);
+    return;
+  }
+  // The cluster does not know which certificates exist, so a wrong name would go unnoticed.
+  const isKnownClient = isNamed || file !== undefined;
+  if (isMember) {
+    const [message, hint] = [`this does not affect the member ${name}`, 'for its key, see docs/operating/tls.md'];
+    if (!isKnownClient) throw new CliError(exitCodes.conflict, message, hint);
+    context.output.message(`note: ${message}; ${hint}`);
+  }
+  if (isEnforced && !isKnownClient) context.output.message(`note: no role names cert:${name}; check the name`);
+}
+
+/** @param issuedMs 0: unknown. @throws CliError 6 if the revocation of the whole name covers the certificate. */
+function checkValidAgain(
+  others: readonly Revocation[],
+  { issuedMs, serial }: { readonly serial: string; readonly issuedMs: number },
+): void {
+  const whole = others.find((each) => each.serial === '');
+  if (whole === undefined || whole.exceptSerial === normalSerial(serial) || issuedMs > whole.revokedMs) return;
+  const { name, revokedMs } = whole;
+  const message = `all certificates of ${name} that were issued until ${formatDateTime(revokedMs)} are still revoked`;
+  const hint = `issue a new one, or allow this one alone with \`rollcall certs revoke ${name} --except FILE\``;
+  throw new CliError(exitCodes.conflict, message, hint);
 }
 
 function checkForce({ force, undo }: Flags, name: string, serial: string): void {
@@ -117,7 +142,7 @@ async function certificateIn(
   file: string,
   name: string | undefined,
   io: CliIo,
-): Promise<{ readonly name: string; readonly serial: string; readonly issuer: string }> {
+): Promise<{ readonly name: string; readonly serial: string; readonly issuer: string; readonly issuedMs: number }> {
   const wrong = (problem: string): CliError =>
     new CliError(exitCodes.usage, `${file} ${problem}`, "name the client's client.crt");
   const bytes = await bytesOf(file, io, certificateBytesMax, () => wrong('holds no certificate'));
@@ -132,6 +157,7 @@ async function certificateIn(
   if (name !== undefined && own !== name) throw wrong(`is a certificate of ${own}, not of ${name}`);
   return {
     name: own,
+    issuedMs: issuedMsOf(certificate.serialNumber, Date.parse(certificate.validFrom)),
     serial: normalSerial(certificate.serialNumber) ?? certificate.serialNumber,
     issuer: certificate.issuer,
   };

@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pemParts } from '../../base/text/pem.ts';
+import { counted } from '../../base/text/quantities.ts';
 import { shellQuote } from '../../format/shell-quote.ts';
 import { type Issued, issue, createCa } from '../../server/certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -146,15 +147,30 @@ export class ClusterFolder {
     }
   }
 
-  /** Prefers the operator's client.env, which names all members even if their folders were moved to their machines. */
-  #servers(): readonly string[] {
+  #namedServers(): readonly string[] | undefined {
     const path = join(this.#path, 'clients/operator/client.env');
     const [, named] = /^ROLLCALL_SERVER=(.+)$/m.exec(existsSync(path) ? readFileSync(path, 'utf8') : '') ?? [];
-    const servers = named?.split(',') ?? new MemberFiles(this.#path).clientAddresses();
+    return named?.split(',');
+  }
+
+  /** Prefers the operator's client.env, which names all members even if their folders were moved to their machines. */
+  #servers(): readonly string[] {
+    const servers = this.#namedServers() ?? new MemberFiles(this.#path).clientAddresses();
     if (servers.length > 0) return servers;
     throw new CliError(exitCodes.usage, `${this.#path} names no member`, 'name the members with --server', {
       field: 'server',
     });
+  }
+
+  /** Undefined unless the folders of some members were moved away, so that no command reaches their certificates. */
+  absenceWarning(): string | undefined {
+    const named = new Set(this.#namedServers()).size;
+    const present = this.certificates().filter(({ kind }) => kind === 'member').length;
+    if (present >= named) return undefined;
+    return (
+      `warning: clients/operator/client.env names ${counted(named, 'member')}, but the folder has ${present}; ` +
+      'the others keep their old files; copy their folders back, or take removed members out of that file'
+    );
   }
 
   /** @param servers Addresses for its client.env. Default: the members in this folder. */
@@ -193,7 +209,11 @@ export class ClusterFolder {
       throw new CliError(exitCodes.notFound, `${this.#path} has no client ${client}`, 'see `rollcall certs list`');
     }
     // Fail in the wrong folder: otherwise a scheduled job would silently renew nothing until the certificates expire.
-    if (known.length === 0) this.#authority('member');
+    if (known.length === 0) {
+      this.#authority('member');
+      const hint = 'copy the folders of the members and clients back into it';
+      throw new CliError(exitCodes.notFound, `${this.#path} has no certificate to renew`, hint);
+    }
     for (const { kind, folder } of known) {
       const path = join(folder, `${kind}.crt`);
       const old = new X509Certificate(readFileSync(path));

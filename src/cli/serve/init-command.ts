@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { SystemClock } from '../../base/system-clock.ts';
 import { addRevokeCommands } from '../access/revoke-command.ts';
-import type { KnownCertificate } from './cluster-folder.ts';
+import type { ClusterFolder, KnownCertificate } from './cluster-folder.ts';
 import type { PlannedMember } from './member-template.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -144,7 +144,9 @@ export function addCertsCommand(program: Command, io: CliIo): void {
     .addHelpText('after', exampleText(examples.renew, `${examples.renew} web`))
     .action(async (client: string | undefined, flags: Located, command: Command) => {
       const context = contextOf(command, io);
-      await show(context, await (await folderOf(flags, context)).renew(client));
+      const folder = await folderOf(flags, context);
+      await show(context, await folder.renew(client));
+      if (client === undefined) warnOfAbsent(context, folder);
     });
   addRevokeCommands(certs, io);
   addRotateCommand(certs, io);
@@ -199,6 +201,7 @@ function addRotateCommand(certs: Command, io: CliIo): void {
       else folder.removeOldAuthorities();
       if (context.output.format === 'json') await show(context, folder.certificates());
       else await context.output.lines(rotationTexts[step]);
+      warnOfAbsent(context, folder);
     });
 }
 
@@ -261,6 +264,11 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     );
 }
 
+function warnOfAbsent({ output }: CliContext, folder: ClusterFolder): void {
+  const warning = folder.absenceWarning();
+  if (warning !== undefined) output.message(warning);
+}
+
 async function show(context: CliContext, certificates: readonly KnownCertificate[]): Promise<void> {
   if (context.output.format === 'json') {
     await context.output.json('rollcall.certificates.v1', { certificates: certificates.map(shown) });
@@ -276,8 +284,8 @@ async function show(context: CliContext, certificates: readonly KnownCertificate
 
 async function folderOf({ directory }: Located, { io }: CliContext) {
   // Loaded lazily: the X.509 library is large.
-  const { ClusterFolder } = await import('./cluster-folder.ts');
-  return new ClusterFolder(resolve(io.workingDirectory, directory), new SystemClock().wallMs());
+  const loaded = await import('./cluster-folder.ts');
+  return new loaded.ClusterFolder(resolve(io.workingDirectory, directory), new SystemClock().wallMs());
 }
 
 function shown({ expiresMs, ...certificate }: KnownCertificate) {

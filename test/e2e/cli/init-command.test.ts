@@ -44,6 +44,18 @@ describe('rollcall certs', () => {
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('restore the folder "authority"')]);
   });
 
+  it('warns of members whose folders were moved away, and fails if nothing is left to renew', async () => {
+    const moved = ['--directory', scratch.file('moved')];
+    await cli('init', '--members', 'a=127.0.0.1:7410,b=127.0.0.1:7420', ...moved);
+    expect((await cli('certs', 'renew', ...moved)).stderr).toBe('');
+    renameSync(scratch.file('moved/b'), scratch.file('moved-b'));
+    for (const command of ['renew', 'rotate']) {
+      expect((await cli('certs', command, ...moved)).stderr).toContain('names 2 members, but the folder has 1');
+    }
+    for (const name of ['a', 'clients']) renameSync(scratch.file(`moved/${name}`), scratch.file(`moved-${name}`));
+    expect((await cli('certs', 'renew', ...moved)).exitCode).toBe(exitCodes.notFound);
+  });
+
   it('fails to renew in the wrong folder', async () => {
     const { exitCode, stderr } = await cli('certs', 'renew', '--directory', scratch.file('elsewhere'));
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('with --directory')]);

@@ -124,11 +124,20 @@ it('revokes one file, lists it, and undoes it', async () => {
 });
 
 it('says what a revocation or its removal leaves as it is', async () => {
-  expect((await operator('certs', 'revoke', 'a')).stderr).toContain('does not affect the member a');
-  await operator('certs', 'revoke', 'a', '--serial', '1f');
-  expect((await operator('certs', 'revoke', 'a', '--serial', '1f', '--undo')).stderr).toContain(
-    'other revocations of a',
-  );
+  const outcome = (exitCode: number, text: string) => ({ exitCode, stderr: expect.stringContaining(text) as string });
+  expect(await operator('certs', 'revoke', 'a')).toMatchObject(outcome(6, 'does not affect the member a'));
+  const earlier = filesIn(await leak('batch')).certificate;
+  await operator('certs', 'revoke', 'batch');
+  const later = filesIn(own('batch')).certificate;
+  await new ClusterFolder(directory, Date.now() + 60_000).renew('batch');
+  for (const [chosen, expected] of [
+    [['--file', earlier], outcome(6, 'are still revoked')],
+    [['batch', '--serial', '1f'], outcome(6, 'are still revoked')],
+    [['--file', later], outcome(0, 'other revocations of batch')],
+  ] as const) {
+    await operator('certs', 'revoke', ...chosen);
+    expect(await operator('certs', 'revoke', ...chosen, '--undo')).toMatchObject(expected);
+  }
 });
 
 it("rejects another cluster's certificate, and names a wrong CA", async () => {
