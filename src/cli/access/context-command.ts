@@ -115,7 +115,7 @@ export async function logOut(command: Command, io: CliIo, name: string, isNamed:
   const { environment } = io;
   const output = outputOf(command, io);
   forgetClusterVariables(environment);
-  await endLogin(readLogin(environment, name), timeoutOf(command), output);
+  const failure = await endLogin(readLogin(environment, name), timeoutOf(command));
   const existed = removeLogin(environment, name);
   if (!existed && isNamed) throw unknownContext(environment, name);
   output.message(existed ? `logged out${name === defaultContext ? '' : ` of ${name}`}` : 'you were not logged in');
@@ -125,6 +125,7 @@ export async function logOut(command: Command, io: CliIo, name: string, isNamed:
   else if (name === currentContext(environment)) {
     output.message(`choose one of ${others.join(', ')} with \`rollcall context use NAME\``);
   }
+  if (failure !== undefined) throw failure;
 }
 
 function changeNamespace(command: Command, io: CliIo, name: string): void {

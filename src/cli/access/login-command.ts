@@ -7,7 +7,14 @@ import { type CliIo, outputOf, silentMs } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
 import type { Output } from '../output/output.ts';
-import { forgetClusterVariables, givenCredentials, overrideNote, unusedLoginNote } from './chosen-cluster.ts';
+import {
+  type ClusterOptions,
+  forgetClusterVariables,
+  givenCredentials,
+  isOnCommandLine,
+  overrideNote,
+  unusedLoginNote,
+} from './chosen-cluster.ts';
 import { chosenName, logOut, timeoutOf } from './context-command.ts';
 import { formatDateTime } from './credential-text.ts';
 import { endLogin, isCompanyLogin, storeRenewal } from './login-renewal.ts';
@@ -16,7 +23,9 @@ import {
   contextNames,
   currentContext,
   defaultContext,
+  isSameCluster,
   readLogin,
+  readLogins,
   removeLogin,
   setCurrentContext,
   storeLogin,
@@ -82,6 +91,7 @@ export function addLoginCommands(program: Command, io: CliIo): void {
       const output = outputOf(command, io);
       if (all === undefined) {
         const name = chosenName(command, given);
+        if (name === undefined) checkServer(command, environment);
         await logOut(command, io, name ?? currentContext(environment), name !== undefined);
         return;
       }
@@ -90,11 +100,29 @@ export function addLoginCommands(program: Command, io: CliIo): void {
       }
       forgetClusterVariables(environment);
       const logins = contextNames(environment).map((name) => readLogin(environment, name));
-      await Promise.all(logins.map((login) => endLogin(login, timeoutOf(command), output)));
+      const outcomes = await Promise.all(logins.map((login) => endLogin(login, timeoutOf(command))));
       const removed = contextNames(environment).filter((name) => removeLogin(environment, name));
       setCurrentContext(environment, defaultContext);
       output.message(removed.length === 0 ? 'you were not logged in' : `logged out of ${removed.join(', ')}`);
+      const [failure, ...others] = outcomes.filter((each) => each !== undefined);
+      for (const { message } of others) output.message(`warning: ${message}`);
+      if (failure !== undefined) throw failure;
     });
+}
+
+/** --server chooses no login, so the one at that cluster would remain. */
+function checkServer(command: Command, environment: CliIo['environment']): void {
+  if (!isOnCommandLine(command, 'server')) return;
+  const { server } = command.optsWithGlobals<ClusterOptions>();
+  const names = readLogins(environment)
+    .filter(({ servers }) => isSameCluster(servers, server))
+    .map(({ name }) => name);
+  const current = currentContext(environment);
+  if (names.length === 0 || names.includes(current)) return;
+  const message = `--server names the cluster of ${names.join(', ')}, but the current context is ${current}`;
+  throw new CliError(exitCodes.usage, message, `name the context: \`rollcall logout ${names[0]}\``, {
+    field: 'server',
+  });
 }
 
 async function logIn(command: Command, io: CliIo, given: string | undefined, flags: LoginFlags): Promise<void> {
@@ -120,7 +148,8 @@ async function logIn(command: Command, io: CliIo, given: string | undefined, fla
   const asked = isCompanyLogin(former) ? { ...target, formerTokenFile: undefined } : target;
   const token = person?.token ?? (flags.token ? await givenToken(io, output, asked, tokenFile) : undefined);
   const identity = person?.identity ?? (await identityAt(settings, token, timeoutMs));
-  await endLogin(former, timeoutMs, output);
+  const failure = await endLogin(former, timeoutMs);
+  if (failure !== undefined) output.message(`warning: ${failure.message}`);
   const stored = storeLogin(environment, name, token, settings);
   if (person !== undefined) storeRenewal(stored, person);
   setCurrentContext(environment, name);

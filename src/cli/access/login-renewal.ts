@@ -99,15 +99,21 @@ export async function keepRenewed(
   };
 }
 
-/** Ends a company login in its cluster. Call it before the files are removed. Only warns of a failure. */
-export async function endLogin(login: StoredLogin | undefined, timeoutMs: number, output: Output): Promise<void> {
+/** Ends a company login in its cluster. Call it before the files are removed. Resolves with a failure, if any. */
+export async function endLogin(login: StoredLogin | undefined, timeoutMs: number): Promise<CliError | undefined> {
   const known = login && renewalOf(login);
-  if (login === undefined || known === undefined) return;
+  if (login === undefined || known === undefined) return undefined;
   try {
     await withLoginCalls(login, timeoutMs, (calls) => calls.endLogin(known.renewal));
+    return undefined;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    output.message(`warning: the cluster could not end the login, so a copy of it stays valid: ${error.message}`);
+    // The members accept no copy of it either.
+    if (error.reason === 'UNAUTHENTICATED') return undefined;
+    const failure = cliErrorOf(error);
+    const message = `the cluster could not end the login ${login.name}, so a copy of it stays valid: ${error.message}`;
+    const hint = 'it ends after auth.oidc.hours; if a copy has leaked, have your account blocked at the provider';
+    return new CliError(failure.exitCode, message, hint, failure);
   }
 }
 

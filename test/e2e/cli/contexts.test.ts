@@ -1,6 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { storeRenewal } from '../../../src/cli/access/login-renewal.ts';
+import { storeLogin } from '../../../src/cli/access/stored-login.ts';
+import type { Login } from '../../../src/client/admin/credential-orders.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
 
@@ -161,6 +164,22 @@ describe('logout', () => {
     expect(await reached()).toBe('');
     expect((await cli('services')).stderr).toContain('the current context "prod" has no login');
   });
+
+  it('rejects a --server whose login would remain', async () => {
+    expect(await cli('logout', '--server', test.address)).toMatchObject({ exitCode: 2 });
+    expect(await cli('logout', '--server', prod.address)).toMatchObject({ exitCode: 0 });
+    expect(await reached('--context', 'test')).toBe('test t');
+  });
+
+  it.each([[['logout', 'gone']], [['logout', '--all']], [['context', 'remove', 'gone']]])(
+    '%j removes a company login that its cluster cannot end, and fails',
+    async (args) => {
+      const login = storeLogin(process.env, 'gone', 'rcl_t', { servers: [await deadAddress()] });
+      storeRenewal(login, { renewal: 'r', validMs: 60_000, lastsMs: 120_000 } as Login);
+      const { exitCode, stderr } = await cli(...args);
+      expect([exitCode, stderr, existsSync(login.folder)]).toEqual([5, expect.stringContaining('stays valid'), false]);
+    },
+  );
 
   it('--all leaves no file', async () => {
     await cliWith('d', 'login', '--server', test.address);
