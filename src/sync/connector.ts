@@ -30,6 +30,8 @@ export interface Unusable extends Pick<Copy, 'server'> {
   readonly original?: string;
   /** '': nothing is wrong, so the status does not list it. */
   readonly reason: string;
+  /** It is not meant to have a copy, so `import` succeeds without one. */
+  readonly isIntended?: boolean;
   /** The original may still exist, so its copy only counts as missing. The id `*` keeps all copies of the service. */
   readonly isUnreadable?: boolean;
 }

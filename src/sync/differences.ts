@@ -84,6 +84,12 @@ export class Differences {
     return [...this.#open].flatMap((name) => [...this.#service(name).stuck.values()]);
   }
 
+  /** The services that are selected by their full names, and that the source lacks. */
+  get absent(): readonly string[] {
+    const names = this.#names;
+    return names.named.filter((name) => names.wants(name) && !this.#services.get(names.of(name))?.found.size);
+  }
+
   /** Hints for selected services that the source lacks. */
   get notFound(): readonly string[] {
     const names = this.#names;
@@ -91,7 +97,7 @@ export class Differences {
       const isEmpty = [...this.#services.values()].every(({ found }) => found.size === 0);
       return isEmpty ? [`no instance of a selected service was found; check ${names.settings}`] : [];
     }
-    const absent = names.exact.filter((name) => names.wants(name) && !this.#services.get(names.of(name))?.found.size);
+    const { absent } = this;
     if (absent.length === 0) return [];
     const more = absent.length > namedMax ? ` and ${absent.length - namedMax} more` : '';
     return [`no instance of ${absent.slice(0, namedMax).join(', ')}${more} was found; check ${names.settings}`];
@@ -112,6 +118,12 @@ export class Differences {
       ...unusable.map(({ id, original = id, reason }) => ({ service, id: original, reason })),
       ...Array.from(rejected.values(), ({ copy, reason }) => ({ service, id: copy.original ?? copy.id, reason })),
     ]);
+  }
+
+  /** How many of `leftOut` should have a copy. */
+  get failures(): number {
+    const intended = [...this.#services.values()].flatMap(({ unusable }) => unusable.filter((each) => each.isIntended));
+    return this.leftOut.length - intended.length;
   }
 
   /** Applies an update from the source. */

@@ -23,6 +23,11 @@ export class ServiceNames {
     return this.#wanted.some((name) => name.endsWith('*')) ? undefined : this.#wanted;
   }
 
+  /** The configured names without `*`. */
+  get named(): readonly string[] {
+    return this.#wanted.filter((name) => !name.endsWith('*'));
+  }
+
   /** For advice: the keys that select the services. */
   get settings(): string {
     return this.#direction === 'import' ? '`import`, `url` and `scope`' : '`export` and `namespace`';

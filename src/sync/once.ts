@@ -24,7 +24,13 @@ export interface Copied {
   readonly unchanged: number;
   /** Copies from before whose originals are gone. */
   readonly orphans: readonly Copy[];
+  /** Copies from before that are removed in any case, since their originals have other copies now. */
+  readonly replaced: readonly Copy[];
   readonly leftOut: readonly LeftOut[];
+  /** How many of those should have a copy. */
+  readonly failures: number;
+  /** The services that are selected by their full names, and have no instance. */
+  readonly absent: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -51,10 +57,12 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
       .filter(({ service }) => names.mayGive(service))
       .flatMap(({ missing, removed }) => [...missing, ...removed]);
     const orphans = unwanted.filter((copy) => !differences.isSuperseded(copy));
-    const due = unwanted.filter((copy) => prunes || differences.isSuperseded(copy));
+    const replaced = unwanted.filter((copy) => differences.isSuperseded(copy));
+    const due = prunes ? unwanted : replaced;
     if (due.length > 0 && !options.isDryRun) await removeAll(target, due, signal);
     warnings.push(...(target.warnings ?? []));
-    return { written, unchanged: differences.wanted - changed.length, orphans, leftOut: differences.leftOut, warnings };
+    const { absent, failures, leftOut, wanted } = differences;
+    return { written, unchanged: wanted - changed.length, orphans, replaced, leftOut, failures, absent, warnings };
   });
 }
 
@@ -68,8 +76,7 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
       export: exports ? await byDirection.export.target.read(signal) : [],
     };
     owner.check(found.export);
-    if (isDryRun) return found;
-    for (const direction of directions) {
+    for (const direction of isDryRun ? [] : directions) {
       const target: Target = byDirection[direction].target;
       if (found[direction].length > 0) await removeAll(target, found[direction], signal);
       await target.clear?.(signal);
@@ -77,7 +84,7 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
     const { mayHideCopies, warnings = [] }: Target = byDirection.export.target;
     if (exports && mayHideCopies)
       throw new SyncError(`copies may remain; repair or remove that server, and repeat this: ${warnings.join('; ')}`);
-    await client.config.delete(config.name, { namespace: syncNamespace, signal });
+    if (!isDryRun) await client.config.delete(config.name, { namespace: syncNamespace, signal });
     return found;
   });
 }

@@ -61,5 +61,6 @@ export const syncDocuments = {
     warnings,
     orphans: list(copy, 'earlier copies whose originals are gone'),
     pruned: flag('`--prune` has removed the orphans'),
+    replaced: list(copy, 'earlier copies that were removed, since their originals have other copies now'),
   }),
 } as const;

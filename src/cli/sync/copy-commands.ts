@@ -10,7 +10,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { collecting } from '../values.ts';
 import { addIstioCommand } from './istio-command.ts';
-import { keysOf, registryIn, takeOverText, workOnce } from './sync-work.ts';
+import { keysOf, obstaclesOf, registryIn, takeOverText, workOnce } from './sync-work.ts';
 
 const lastingKinds = kinds.filter((kind) => !renewedKinds.includes(kind));
 
@@ -86,22 +86,44 @@ async function copy(context: CliContext, direction: Direction, flags: CopyFlags)
     throw new CliError(exitCodes.usage, message, 'run `rollcall sync` with `export` instead', { field: 'to' });
   }
   const { copyOnce } = await import('../../sync/once.ts');
-  const copied = await workOnce(context, config, flags, (options) =>
-    copyOnce(options, direction, flags.prune === true),
-  );
-  const { leftOut, orphans, unchanged, warnings, written } = copied;
+  const pruned = flags.prune === true;
+  const copied = await workOnce(context, config, flags, async (options) => {
+    const result = await copyOnce(options, direction, pruned);
+    const changed = [...result.written, ...result.replaced, ...(pruned ? result.orphans : [])];
+    const obstacles = await obstaclesOf(options, direction === 'import' ? changed : []);
+    return { ...result, warnings: [...result.warnings, ...obstacles] };
+  });
+  const { leftOut, orphans, replaced, unchanged, warnings, written } = copied;
   if (output.format === 'table') {
     for (const each of warnings) output.message(printable(`warning: ${each}`));
-    return output.lines(linesOf(copied, directionText(config.name, direction), flags).map(printable));
+    await output.lines(linesOf(copied, directionText(config.name, direction), flags).map(printable));
+  } else {
+    await output.json('rollcall.copy.v1', {
+      name: config.name,
+      direction,
+      dryRun: flags.dryRun === true,
+      written: keysOf(written),
+      unchanged,
+      leftOut,
+      orphans: keysOf(orphans),
+      pruned,
+      replaced: keysOf(replaced),
+      warnings,
+    });
   }
-  const done = { written: keysOf(written), unchanged, leftOut, orphans: keysOf(orphans), pruned: flags.prune === true };
-  return output.json('rollcall.copy.v1', {
-    name: config.name,
-    direction,
-    dryRun: flags.dryRun === true,
-    ...done,
-    warnings,
-  });
+  checkComplete(copied, flags);
+}
+
+function checkComplete({ absent, failures }: Copied, { dryRun, prune, service }: CopyFlags): void {
+  if (failures > 0) {
+    const message = `${counted(failures, 'instance')} ${dryRun ? 'would' : 'could'} not be copied`;
+    const hint = 'the output says why; correct that, or choose the other services with --service';
+    throw new CliError(exitCodes.other, message, hint, { reason: 'REGISTRY_FAILED' });
+  }
+  // A file may list services that do not run yet, and --prune is for those that have gone.
+  if (service === undefined || prune || absent.length === 0) return;
+  const message = `there is no instance of ${absent.join(', ')} to copy`;
+  throw new CliError(exitCodes.notFound, message, 'check --service, and the scope or namespace', { field: 'service' });
 }
 
 async function registryOf(context: CliContext, direction: Direction, flags: CopyFlags): Promise<RegistryConfig> {
@@ -140,7 +162,7 @@ async function registryOf(context: CliContext, direction: Direction, flags: Copy
 }
 
 function linesOf(
-  { leftOut, orphans, unchanged, written }: Copied,
+  { leftOut, orphans, replaced, unchanged, written }: Copied,
   direction: string,
   { dryRun, prune }: CopyFlags,
 ): string[] {
@@ -150,6 +172,7 @@ function linesOf(
     : `; --prune removes ${old} without an original`;
   return [
     ...written.map(({ id, service }) => `+ ${service}/${id}`),
+    ...replaced.map(({ id, service }) => `- ${service}/${id}: replaced by another copy`),
     ...orphans.map(({ id, service }) => `${prune ? '-' : '?'} ${service}/${id}`),
     ...leftOut.map(({ id, reason, service }) => `! ${service}/${id}: ${reason}`),
     `${dryRun ? 'would copy' : 'copied'} ${counted(written.length, 'instance')} ${direction}; ${unchanged} unchanged, ` +

@@ -4,7 +4,7 @@ import { directions, directionText } from '../../domain/sync-status.ts';
 import { type CliIo, contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../../base/text/quantities.ts';
-import { keysOf, loadConfig, registryIn, takeOverText, workOnce } from './sync-work.ts';
+import { keysOf, loadConfig, obstaclesOf, registryIn, takeOverText, workOnce } from './sync-work.ts';
 import { addStatusCommand } from './sync-status-command.ts';
 
 const examples = `
@@ -75,7 +75,11 @@ function addRemoveCommand(sync: Command, io: CliIo): void {
       const context = contextOf(remove, io);
       const config = await registryIn(configFile(flags), name, io);
       const { removeCopies } = await import('../../sync/once.ts');
-      const removed = await workOnce(context, config, flags, removeCopies);
+      const removed = await workOnce(context, config, flags, async (options) => {
+        const found = await removeCopies(options);
+        for (const each of await obstaclesOf(options, found.import)) context.output.message(`warning: ${each}`);
+        return found;
+      });
       const dryRun = flags.dryRun === true;
       if (context.output.format === 'json') {
         const copies = { imported: keysOf(removed.import), exported: keysOf(removed.export) };

@@ -4,6 +4,8 @@ import { ClientError } from '../../client/client-error.ts';
 import type { RegistryConfig, SyncConfig } from '../../sync/config.ts';
 import { type Copy, SyncError } from '../../sync/connector.ts';
 import type { OnceOptions } from '../../sync/once.ts';
+import { syncNamespace } from '../../domain/sync-status.ts';
+import { permissionWarnings } from '../access/preview-permissions.ts';
 import { type CliContext, type CliIo, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
@@ -38,14 +40,34 @@ export function workOnce<Result>(
     }
     if (error instanceof ClientError && error.reason === 'LOCKED') {
       const hint = 'stop it first; `rollcall sync status` says where it runs';
-      throw new CliError(exitCodes.conflict, `a sync for ${config.name} is already running`, hint, {
-        reason: 'LOCKED',
-      });
+      throw new CliError(exitCodes.conflict, runningText(config.name), hint, { reason: 'LOCKED' });
     }
     if (!(error instanceof SyncError)) throw error;
     const hint = 'correct that and run the command again: it resumes where it stopped';
     throw new CliError(exitCodes.other, error.message, hint, { reason: 'REGISTRY_FAILED' });
   });
+}
+
+/** For a dry run: why the real run would fail. @param changed Copies in Rollcall. */
+export async function obstaclesOf(
+  { client, config, isDryRun, signal }: OnceOptions,
+  changed: readonly Copy[],
+): Promise<readonly string[]> {
+  if (!isDryRun) return [];
+  const { name, namespace } = config;
+  const { locks } = await client.listLocks({ namespace: syncNamespace, signal }).catch((error: unknown) => {
+    if (error instanceof ClientError && error.reason === 'PERMISSION_DENIED') return { locks: [] };
+    throw error;
+  });
+  const instances = changed.map(({ id, service }) => ({ kind: 'instance', namespace, name: `${service}/${id}` }));
+  return [
+    ...(locks.some((lock) => lock.name === name) ? [`the real run would fail: ${runningText(name)}`] : []),
+    ...(await permissionWarnings(client, instances)),
+  ];
+}
+
+function runningText(name: string): string {
+  return `a sync for ${name} is already running`;
 }
 
 export function keysOf(copies: readonly Copy[]): readonly { readonly service: string; readonly id: string }[] {

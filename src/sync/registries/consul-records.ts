@@ -25,7 +25,8 @@ export function recordsOf(entries: readonly Entry[]): readonly SourceRecord[] {
 
 function recordOf(id: string, entry: Entry): SourceRecord {
   const { Checks: checks, Node: node, Service: service } = entry;
-  if (service.Kind !== '' && service.Kind !== 'typical') return { id, reason: "it is a part of Consul's service mesh" };
+  if (service.Kind !== '' && service.Kind !== 'typical')
+    return { id, reason: "it is a part of Consul's service mesh", isIntended: true };
   const { Address: address, Meta: metadata, Port: port, Tags: tags, Weights: weights } = service;
   const failing = checks.filter(({ Status: status }) => status === 'critical');
   const isInMaintenance = failing.some(({ CheckID: check }) => /^_(?:node|service)_maintenance/.test(check));

@@ -35,6 +35,7 @@ export function unlessTagged(record: SourceRecord, { dubboTags }: RegistryConfig
   return {
     id: record.id,
     reason: `it serves only calls with the Dubbo tag ${tag}; to ignore this tag, add it to \`dubboTags\``,
+    isIntended: true,
   };
 }
 

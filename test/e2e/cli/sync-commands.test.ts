@@ -137,6 +137,9 @@ describe('rollcall sync', () => {
       'remove the original: web/old in both',
     );
 
+    expect((await rollcall('sync', 'remove', 'both', '--config', file, '--dry-run')).stderr).toContain(
+      'the real run would fail: a sync for both is already running',
+    );
     expect(await rollcall('sync', 'remove', 'both', '--config', file)).toMatchObject({ exitCode: 6 });
     await stop(second);
     expect(await rollcall('drain', 'web', '--id', 'later', '--wait', '30s')).toMatchObject({
@@ -337,9 +340,36 @@ describe('rollcall import and export', () => {
     expect((await rollcall(...args)).stdout).toContain('1 unchanged');
   });
 
-  it('warn if they find nothing', async () => {
-    const { stderr } = await rollcall('import', '--from', `consul=${url}`, '--service', 'wbe');
-    expect(stderr).toContain('no instance of wbe was found');
+  it.each([
+    [['wbe'], 3, 'no instance of wbe was found'],
+    [['wbe', '--service', 'x*'], 3, 'no instance of wbe to copy'],
+    [['wbe', '--prune'], 0, 'no instance of wbe was found'],
+    [['wbe*'], 0, 'no instance of a selected service'],
+  ])('exit for the missing --service %j with %d', async (args, exitCode, text) => {
+    expect(await rollcall('import', '--from', `consul=${url}`, '--service', ...args)).toMatchObject({
+      exitCode,
+      stderr: expect.stringContaining(text),
+    });
+  });
+
+  it('fail if an instance is left out, unless that is intended', async () => {
+    const proxy = { Service: 'part-proxy', Kind: 'connect-proxy', Port: 1 };
+    await consul('register', { Node: 'n1', Address: '10.0.0.1', Service: proxy });
+    const args = ['import', `--from=consul=${url}`, '--name', 'part', '--service', 'part*'];
+    for (const id of ['a', 'b']) await addThere('part', id, 1);
+    expect(await rollcall(...args, '--dry-run')).toMatchObject({ exitCode: 0 });
+    await addHere('part', 'b@part', 2);
+    expect(await rollcall(...args)).toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringMatching(/^\+ part\/a@part\n.*! part\/b: another instance has its id/s),
+      stderr: expect.stringContaining('1 instance could not be copied'),
+    });
+    await addHere('consul', 'a', 1);
+    for (const flags of [['--dry-run'], []]) {
+      expect(await rollcall('export', `--to=consul=${url}`, '--service=consul', ...flags)).toMatchObject({
+        exitCode: 1,
+      });
+    }
   });
 
   it('support a dry run, copy once, and remove only with --prune', async () => {
