@@ -1,19 +1,20 @@
 import type { RollcallClient } from '../../client/client.ts';
 import type { ObjectName } from '../../domain/applied.ts';
 import { Permissions } from '../apply/permissions.ts';
-import { CliError } from '../exit-codes.ts';
 
-/** For a dry run. Only a warning, since somebody else may make the real run. */
+/**
+ * For a dry run. Only warnings, since somebody else may make the real run.
+ *
+ * @param lock One that the real run acquires.
+ */
 export async function permissionWarnings(
   client: RollcallClient,
   changed: readonly ObjectName<string>[],
+  lock?: Pick<ObjectName, 'name' | 'namespace'>,
 ): Promise<readonly string[]> {
-  if (changed.length === 0) return [];
-  try {
-    await (await Permissions.of(client)).check('change', changed);
-    return [];
-  } catch (error) {
-    if (!(error instanceof CliError)) throw error;
-    return [`the real run would fail: ${error.message}`];
-  }
+  const permissions = await Permissions.of(client);
+  const lacks = [await permissions.lackOf('change', changed)];
+  if (lock !== undefined && !(await permissions.mayLock(lock.namespace, lock.name)))
+    lacks.push(`it needs the permission configure=lock:${lock.namespace}/${lock.name}`);
+  return lacks.flatMap((lack) => (lack === undefined ? [] : `the real run would fail: ${lack}`));
 }

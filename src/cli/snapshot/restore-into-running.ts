@@ -89,7 +89,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     try {
       await eachPair(chunksOf(file, context), file, (pair) => restoration.take(pair));
       await restoration.finish();
-      for (const each of await permissionWarnings(client, planned)) output.message(`warning: ${each}`);
+      for (const each of dryRun ? await permissionWarnings(client, planned) : []) output.message(`warning: ${each}`);
       return restoration.leased;
     } catch (error) {
       if (counts.added + counts.changed > 0 && !dryRun) {
@@ -100,7 +100,16 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     }
   });
   await report(leftOut);
-  if ((flags.keys || flags.services) && leftOut.length === 0 && Object.values(counts).every((count) => count === 0)) {
+  checkComplete(flags, counts, leftOut, firstRejection);
+}
+
+function checkComplete(
+  { keys, services }: Flags,
+  counts: Readonly<Record<Step['outcome'] | 'refused', number>>,
+  leased: readonly LeasedService[],
+  firstRejection: CliError | undefined,
+): void {
+  if ((keys || services) && leased.length === 0 && Object.values(counts).every((count) => count === 0)) {
     const hint = 'check the prefix and the namespace; without a prefix, --dry-run lists all that differs';
     throw new CliError(exitCodes.notFound, 'nothing in the backup matches', hint);
   }

@@ -62,7 +62,7 @@ export async function obstaclesOf(
   const instances = changed.map(({ id, service }) => ({ kind: 'instance', namespace, name: `${service}/${id}` }));
   return [
     ...(locks.some((lock) => lock.name === name) ? [`the real run would fail: ${runningText(name)}`] : []),
-    ...(await permissionWarnings(client, instances)),
+    ...(await permissionWarnings(client, instances, { namespace: syncNamespace, name })),
   ];
 }
 

@@ -102,4 +102,7 @@ it('a dry run warns a token that may only read, and succeeds', async () => {
     exitCode: exitCodes.ok,
     stderr: expect.stringMatching(/the real run would fail: .*configure=key:default\/k/) as string,
   });
+  writeFileSync(scratch.file('sync.yaml'), 'registries: { old: { kind: etcd, url: "http://127.0.0.1:1" } }');
+  const removal = ['sync', 'remove', 'old', '--config', scratch.file('sync.yaml'), '--dry-run'];
+  expect((await cli(...removal, '--token-file', reader)).stderr).toContain('configure=lock:rollcall-sync/old');
 });
