@@ -270,11 +270,21 @@ function report(error: unknown, io: CliIo, circumstances: Circumstances): number
   return cliError.exitCode;
 }
 
+/** What looks like an unknown option may have a password as its value, or be one that begins with a dash. */
+function usageText({ code, message }: CommanderError): string {
+  const text = message.replace(/^error: /, '');
+  if (code !== 'commander.unknownOption') return text;
+  const [, name] =
+    /^unknown option '(-[A-Z]|--?[a-z][a-z-]*|--[a-z]+[A-Z][a-z]+)(?:=[^]*)?'(?:\n\(.*\))?$/.exec(text) ?? [];
+  if (name === undefined) return 'unknown option; if it is a value that begins with a dash, put -- before it';
+  return `unknown option '${name}'${/\n\(Did you mean .*\)$/.exec(text)?.[0] ?? ''}`;
+}
+
 function explained(error: unknown, { takesStale, dashed, instead }: Circumstances): CliError {
   if (error instanceof CliError) return error;
   if (error instanceof ClientError) return cliErrorOf(error, takesStale);
   if (error instanceof CommanderError) {
-    const message = error.code === 'commander.help' ? 'no command given' : error.message.replace(/^error: /, '');
+    const message = error.code === 'commander.help' ? 'no command given' : usageText(error);
     const [, field] = /(?:option|argument) '(?:-\w, )?(?:--)?([\w-]+)/.exec(message) ?? [];
     // Commander's guess, such as `agent` for `get`, would contradict the hint.
     if (instead !== undefined && dashed === undefined)
@@ -298,9 +308,9 @@ function explained(error: unknown, { takesStale, dashed, instead }: Circumstance
  * @throws CliError
  */
 function checkArgumentText(args: readonly string[]): void {
-  const garbled = args.find((arg) => arg.includes('\ufffd'));
-  if (garbled === undefined || cameInUtf8()) return;
-  const message = `the argument "${garbled}" is not in UTF-8`;
+  const garbled = args.findIndex((arg) => arg.includes('\ufffd'));
+  if (garbled < 0 || cameInUtf8()) return;
+  const message = `argument ${garbled + 1} is not in UTF-8`;
   throw new CliError(exitCodes.usage, message, 'use a terminal that writes UTF-8, or put it into a file');
 }
 

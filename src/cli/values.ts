@@ -3,6 +3,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import { timerMsMax } from '../base/clock.ts';
 import { durationOf } from '../base/text/duration.ts';
 import { checkedAddresses, splitAddresses } from '../client/connection/addresses.ts';
+import { withoutCredentials } from '../base/text/secret-text.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { Endpoint } from '../client/types.ts';
 import { endpointProblem } from './endpoint-problem.ts';
@@ -82,7 +83,7 @@ export function parseEndpoint(text: string): Endpoint {
   // Members reject a wildcard too, but `run` has started its command by then.
   const isWildcard = plain === '0.0.0.0' || bracketed === '::';
   if (match === null || !isHost || isWildcard || port < 1 || port > 65_535) {
-    throw new InvalidArgumentError(`"${text}" is not a valid endpoint: ${endpointProblem(text)}.`);
+    throw new InvalidArgumentError(`"${text}" is not a valid endpoint: ${endpointProblem(withoutCredentials(text))}.`);
   }
   return { name, protocol, address: bracketed ?? plain, port };
 }

@@ -6,6 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { packagePath } from '../../base/package-path.ts';
 import { readPackageFile } from '../../base/system-files.ts';
 import { FileError, textOf } from '../../base/text/file-text.ts';
+import { syntaxCause } from '../../base/text/secret-text.ts';
 import { messageOf } from '../log.ts';
 
 export interface ConfigFile {
@@ -54,7 +55,7 @@ export async function readConfigFiles(directories: readonly string[]): Promise<r
     const json = converted[hcl.indexOf(each)];
     if (json?.startsWith('{') === false) {
       const [, line = 0, message = json] = /At (\d+):\d+: (.*)/s.exec(json) ?? [];
-      throw fileError(each.file, `invalid HCL: ${message}`, Number(line));
+      throw fileError(each.file, `invalid HCL: ${syntaxCause(message)}`, Number(line));
     }
     return { file: each.file, content: parsed(each.file, json ?? each.text) };
   });
@@ -64,10 +65,9 @@ function parsed(file: string, text: string): unknown {
   try {
     return text.trim() === '' ? {} : JSON.parse(text);
   } catch (error) {
-    // Other messages quote the file, which may hold tokens.
-    const [, message = 'unexpected token or end', at] = /^(.*) JSON at position (\d+)/.exec(messageOf(error)) ?? [];
+    const [, at] = / JSON at position (\d+)/.exec(messageOf(error)) ?? [];
     const line = at === undefined ? 0 : text.slice(0, Number(at)).split('\n').length;
-    throw fileError(file, `invalid JSON: ${message.replace(/ (?:in|after)$/, '')}`, line);
+    throw fileError(file, `invalid JSON: ${syntaxCause(messageOf(error))}`, line);
   }
 }
 

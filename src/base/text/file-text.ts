@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { withoutCredentials } from './secret-text.ts';
 
 /** An error in a user's file, and how to fix it. */
 export interface FileProblem {
@@ -15,7 +16,12 @@ export class FileError extends Error {
   override readonly name = 'FileError';
   readonly problems: readonly FileProblem[];
 
-  constructor(problems: readonly FileProblem[]) {
+  constructor(found: readonly FileProblem[]) {
+    const problems = found.map((each) => ({
+      ...each,
+      field: withoutCredentials(each.field),
+      text: withoutCredentials(each.text),
+    }));
     super(problems.map(formatFileProblem).join('\n'));
     this.problems = problems;
   }

@@ -11,7 +11,7 @@ const curlyQuotes = /^[“”„‘’].*[“”‘’]$/s;
 export function pastedMistake(text: string, isValue: boolean): string | undefined {
   if (atEdge.test(text) || (!isValue && behindMark.test(text))) return oddSpaceIn(text);
   if (!curlyQuotes.test(text)) return undefined;
-  return `has the quotes ${text.slice(0, 1)}${text.slice(-1)}, which belong to the text; write "${text.slice(1, -1)}"`;
+  return `has the quotes ${text.slice(0, 1)}${text.slice(-1)}, which belong to the text; write straight ones: "..."`;
 }
 
 /** Finds paste errors in invalid YAML: code fences, and special spaces where YAML needs a normal one. */

@@ -3,6 +3,7 @@ import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments
 import type { FileProblem } from './file-text.ts';
 import { FileError } from './file-text.ts';
 import { pastedIn } from './pasted-text.ts';
+import { syntaxCause } from './secret-text.ts';
 import { keyOf, YamlValues } from './yaml-values.ts';
 
 export type Path = readonly (string | number)[];
@@ -11,6 +12,9 @@ export type Path = readonly (string | number)[];
 export function formatYamlPath(path: Path): string {
   return path.map((part, i) => (typeof part === 'number' ? `[${part}]` : `${i === 0 ? '' : '.'}${part}`)).join('');
 }
+
+const secretNames = /^headers$|password|secret|token/i;
+const bareEntry = 'has an entry without a colon; add it, or put a value that has a comma in quotes';
 
 /** One YAML document as plain values, with their source positions. */
 export class YamlDocument {
@@ -27,7 +31,10 @@ export class YamlDocument {
   }
 
   problem(path: Path, text: string): FileProblem {
-    return { file: this.#file, line: this.lineOf(path), field: formatYamlPath(path), text };
+    const { isBare, offset } = this.#find(path);
+    const place = { file: this.#file, line: lineAt(this.#lines, offset) };
+    // In `{ password: hun,ter2 }`, the second key is a part of the secret.
+    return { ...place, field: formatYamlPath(isBare ? path.slice(0, -1) : path), text: isBare ? bareEntry : text };
   }
 
   /** The line of the key or item at `path`, or of its nearest existing ancestor. */
@@ -38,17 +45,21 @@ export class YamlDocument {
   /** The error message for a number or boolean that must be quoted to be a string. */
   quoted(path: Path): string {
     const { node } = this.#find(path);
+    if (path.some((part) => secretNames.test(String(part)))) return 'is not text without quotes; put it in quotes';
     const written = (isScalar(node) ? node.source : undefined) ?? '...';
     return `is ${written}; write "${written}", because without quotes it is not text`;
   }
 
-  #find(path: Path): { readonly offset: number; readonly node: unknown } {
+  /** `isBare`: the path ends at an entry of a flow map that has no colon. */
+  #find(path: Path): { readonly offset: number; readonly node: unknown; readonly isBare?: boolean } {
+    let isBare = false;
     let node = this.#contents;
     let offset = isNode(node) ? (node.range?.[0] ?? 0) : 0;
     for (const part of path) {
       let place: unknown;
       if (isMap(node)) {
         const pair = node.items.find(({ key }) => keyOf(key) === String(part));
+        isBare = node.flow === true && pair?.value === null;
         place = pair?.key;
         node = pair?.value;
       } else {
@@ -57,7 +68,7 @@ export class YamlDocument {
       if (!isNode(place)) return { offset, node: undefined };
       offset = place.range?.[0] ?? offset;
     }
-    return { offset, node: isAlias(node) ? undefined : node };
+    return { offset, node: isAlias(node) ? undefined : node, isBare };
   }
 }
 
@@ -113,7 +124,7 @@ const tooDeep = 'is nested too deeply; write fewer levels';
 
 function notYaml(message: string): string {
   if (message.startsWith('Maximum call stack')) return tooDeep;
-  return `is not valid YAML: ${message.replace(/\s+/g, ' ')}`;
+  return `is not valid YAML: ${syntaxCause(message)}`;
 }
 
 function isTag({ code }: YAMLError): boolean {

@@ -5,6 +5,7 @@ import { unknownKeyHint } from '../../base/text/nearest-name.ts';
 import { formatYamlPath, type Path, type YamlDocument } from '../../base/text/yaml-text.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { RollcallError } from '../../domain/errors.ts';
+import { quoted } from '../../domain/limits/field-checks.ts';
 import { isGroup } from '../config/key-parts.ts';
 
 /** Where a file declares an object. */
@@ -106,7 +107,7 @@ export class Field {
 
   #rejectKind(wanted: string): never {
     const { value } = this;
-    const found = typeof value === 'string' ? `is ${JSON.stringify(value.slice(0, 64))}; ` : '';
+    const found = typeof value === 'string' ? `is ${quoted(value)}; ` : '';
     return this.reject(`${value === null ? 'is empty; ' : found}write ${wanted}`);
   }
 }

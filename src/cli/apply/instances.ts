@@ -9,6 +9,7 @@ import type { Declared } from '../registry/apply-file.ts';
 import { formatEndpoint } from '../values.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { type Comparing, type Comparison, type Content, contentOf, type Obstacle } from './comparison.ts';
+import { withoutHeaderValues } from './check-headers.ts';
 import type { Place } from './field.ts';
 import type { Permissions } from './permissions.ts';
 
@@ -50,10 +51,7 @@ export async function withHiddenHeaders(
 /** An instance as a file declares it, without its name and without defaults. */
 export function instanceFields(instance: Instance, reveal: boolean): Record<string, unknown> {
   const { check, consul, endpoints, metadata, moreChecks, region, status, tags, version, weight, zone } = instance;
-  const shown = (each: HealthCheck): HealthCheck =>
-    reveal || !each.headers
-      ? each
-      : { ...each, headers: each.headers.map(({ name }) => ({ name, value: '(secret)' })) };
+  const shown = (each: HealthCheck): HealthCheck => (reveal ? each : withoutHeaderValues(each));
   const pairs = Object.entries(metadata).sort(([a], [b]) => (a < b ? -1 : 1));
   return {
     endpoints: endpoints.map(formatEndpoint),

@@ -54,7 +54,8 @@ export function parseDocker(text: string, file: string): PlacedKey[] {
     if (comment.test(written)) return [];
     const [, key = '', value] = /^\s*([^=]*)(?:=(.*))?$/.exec(written) ?? [];
     const problem = (what: string): FileProblem => ({ file, line: i + 1, field: key, text: what });
-    if (value === undefined) throw new FileError([problem('has no value; write NAME=value')]);
+    // Such a line may be the rest of a secret.
+    if (value === undefined) throw new FileError([{ ...problem('has no value; write NAME=value'), field: '' }]);
     return [{ key, value: Buffer.from(value), problem }];
   });
 }
@@ -94,7 +95,7 @@ function quotedValue(text: string, from: number): Read {
     }
     // Of all escapes, only this one has the same meaning everywhere.
     const escaped = text[stop + 1] ?? '';
-    if (escaped !== 'n') return { mistake: `has \\${escaped}, which programs read differently; write it in '...'` };
+    if (escaped !== 'n') return { mistake: "has a backslash, which programs read differently; write it in '...'" };
     value += '\n';
     at = stop + 2;
   }

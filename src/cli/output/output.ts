@@ -1,5 +1,6 @@
 import type { Writable } from 'node:stream';
 import { printable, printableJson } from '../../base/text/printable.ts';
+import { withoutCredentials } from '../../base/text/secret-text.ts';
 import type { JsonDocumentName, JsonFields } from './json-documents.ts';
 import { namesOf } from './names.ts';
 import { yamlText } from './yaml-text.ts';
@@ -78,7 +79,8 @@ export class Output {
   }
 
   /** Writes an error as one document to standard error. */
-  jsonError(fields: JsonFields<'rollcall.error.v1'>): void {
+  jsonError(error: JsonFields<'rollcall.error.v1'>): void {
+    const fields = { ...error, message: withoutCredentials(error.message), hint: withoutCredentials(error.hint) };
     if (!this.#stderr.destroyed) this.#stderr.write(`${this.#documentText('rollcall.error.v1', fields)}\n`);
   }
 
@@ -104,7 +106,7 @@ export class Output {
    * breaks.
    */
   message(text: string): void {
-    if (!this.#stderr.destroyed) this.#stderr.write(`${printable(this.advice(text))}\n`);
+    if (!this.#stderr.destroyed) this.#stderr.write(`${printable(withoutCredentials(this.advice(text)))}\n`);
   }
 
   /** Rewrites commands in backticks to match how the user invoked the program, such as `npx rollcall`. */

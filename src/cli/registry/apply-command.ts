@@ -7,6 +7,7 @@ import type { BatchRegistered } from '../../client/types.ts';
 import { isSourceName, sourceNameText } from '../../domain/applied.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { inBatches } from '../apply/batches.ts';
+import { withoutHeaderValues } from '../apply/check-headers.ts';
 import type { ReconcileFlags } from '../apply/reconcile.ts';
 import { applyLimits } from './apply-limits.ts';
 import type { Declared } from './apply-file.ts';
@@ -136,7 +137,7 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
   for (const each of warningsOf(declarations)) context.output.message(`warning: ${formatFileProblem(each)}`);
   const others = othersOf(declarations).map(({ kind, name, namespace }) => ({ kind, namespace, name }));
   if (flags.dryRun) {
-    const batches = batchesOf(declarations.instances).map((batch) => batch.map(({ instance }) => instance));
+    const batches = batchesOf(declarations.instances).map((batch) => batch.map(shownInstance));
     await context.output.json('rollcall.apply-request.v1', { dryRun: true, batches, ...(others[0] && { others }) });
     return exitCodes.ok;
   }
@@ -149,6 +150,15 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
   // This reads nothing, so it needs only the permission to register.
   await withRetryNotices(context, (client) => applyAll(client, context, batchesOf(declarations.instances)));
   return exitCodes.ok;
+}
+
+function shownInstance({ instance }: Declared): Declared['instance'] {
+  const { check, moreChecks } = instance;
+  return {
+    ...instance,
+    ...(check && { check: withoutHeaderValues(check) }),
+    ...(moreChecks && { moreChecks: moreChecks.map(withoutHeaderValues) }),
+  };
 }
 
 const applyHint =

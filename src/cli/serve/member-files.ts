@@ -1,8 +1,10 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { isAbsolute, join, normalize } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { parse, parseDocument } from 'yaml';
+import { parseDocument } from 'yaml';
 import { isLoopback } from '../../base/net/loopback.ts';
+import { FileError } from '../../base/text/file-text.ts';
+import { readYaml } from '../../base/text/yaml-text.ts';
 import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { isGroup } from '../config/key-parts.ts';
@@ -123,12 +125,12 @@ function moved(listener: unknown, source: MemberFile, { host, port }: PlannedMem
 
 function keysIn(file: string): ReadonlyMap<string, unknown> {
   try {
-    return keysOf(parse(readFileSync(file, 'utf8')));
+    return keysOf(readYaml(readFileSync(file, 'utf8'), file)[0]?.value);
   } catch (error) {
-    const [problem] = (error as Error).message.split('\n');
+    const [problem = ''] = (error as Error).message.split('\n');
     throw new CliError(
       exitCodes.usage,
-      `${file}: ${problem}`,
+      error instanceof FileError ? problem : `${file}: ${problem}`,
       `correct the file; see \`rollcall check ${quoteIfNeeded(file)}\``,
     );
   }

@@ -1,4 +1,5 @@
 import type { OutputUnit, Schema, SchemaDraft, Validator } from '@cfworker/json-schema';
+import { syntaxCause } from '../../base/text/secret-text.ts';
 import { isSchemaKey, releasedKeyOf, schemaName } from '../../domain/settings/special-keys.ts';
 
 // The web UI checks by the same rules, so nothing here needs Node.js or gRPC.
@@ -89,8 +90,12 @@ async function faultsOfSchema({ key, value }: NewValue): Promise<string[]> {
     checkTypes(JSON.parse(text));
     return [];
   } catch (error) {
-    return [`${key} is not a JSON Schema: ${(error as Error).message}`];
+    return [`${key} is not a JSON Schema: ${causeOf(error)}`];
   }
+}
+
+function causeOf(error: unknown): string {
+  return error instanceof SyntaxError ? syntaxCause(error.message) : (error as Error).message;
 }
 
 const knownTypes = ['array', 'boolean', 'integer', 'null', 'number', 'object', 'string'];
@@ -160,7 +165,7 @@ async function faultsOf(written: readonly NewValue[], prefix: string, schema: Ui
         return `${[`${prefix}${name}`, ...inner].join(' > ')}: ${reasonOf(fault)} (${place})`;
       });
   } catch (error) {
-    return [`${place} cannot be used: ${(error as Error).message}`];
+    return [`${place} cannot be used: ${causeOf(error)}`];
   }
 }
 
@@ -205,5 +210,6 @@ function pathOf(location: string): string[] {
 function reasonOf({ error, keyword }: OutputUnit): string {
   if (keyword === 'false') return 'is not allowed by the schema';
   const [, wanted] = keyword === 'type' ? (/Expected (.+)\.$/.exec(error) ?? []) : [];
-  return wanted === undefined ? error.replace(/\.$/, '') : `must be of type ${wanted.replaceAll('"', '')}`;
+  // The errors for numbers begin with the value, which may be secret.
+  return wanted === undefined ? error.replace(/^-?\d\S* |\.$/g, '') : `must be of type ${wanted.replaceAll('"', '')}`;
 }

@@ -1,6 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
 import { durationOf } from '../../base/text/duration.ts';
+import { withoutCredentials } from '../../base/text/secret-text.ts';
 import { type Network, parseNetwork } from '../net/targets.ts';
 
 /** A host and a port, in the file as `host:port`, with an IPv6 host in brackets. */
@@ -171,7 +172,9 @@ function path(unitsMin: number, instead: string) {
   return leaf('path', (value): string | WrongValue => {
     const isText = typeof value === 'string' && !value.includes('\0');
     if (isUnquoted(value)) return new WrongValue(needsQuotes);
-    return isText && value.length >= unitsMin && value.length <= textUnitsMax ? value : rejected(value, instead);
+    // It may be the content of the file, such as a key.
+    if (isText && value.length > textUnitsMax) return new WrongValue(`is too long; ${instead}`);
+    return isText && value.length >= unitsMin ? value : rejected(value, instead);
   });
 }
 
@@ -274,6 +277,6 @@ function rejected(value: unknown, instead: string): WrongValue {
 function shown(value: unknown): string {
   if (Array.isArray(value)) return 'a list';
   if (typeof value === 'object' && value !== null) return 'a group of keys';
-  const text = JSON.stringify(value) ?? String(value);
+  const text = withoutCredentials(JSON.stringify(value) ?? String(value));
   return text.length <= 80 ? text : `${text.slice(0, 77)}...`;
 }

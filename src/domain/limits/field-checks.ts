@@ -1,4 +1,5 @@
 import { BlockList, isIPv4, isIPv6 } from 'node:net';
+import { withoutCredentials } from '../../base/text/secret-text.ts';
 import { invalidField } from '../errors.ts';
 import { apiLimits } from './api-limits.ts';
 
@@ -190,8 +191,9 @@ export function checkTtl(field: string, ttlMs: number): void {
   checkRange(field, ttlMs, apiLimits.ttlMsMin, apiLimits.ttlMsMax);
 }
 
-/** Quotes client input for a message: truncated, and without control characters. */
-export function quoted(text: string): string {
+/** Quotes client input for a message: truncated, and without credentials and control characters. */
+export function quoted(input: string): string {
+  const text = withoutCredentials(input.slice(0, 2_048));
   const shown = text.length <= 64 ? text : `${text.slice(0, 64)}...`;
   return JSON.stringify(shown).replace(/[\u007f-\u009f\u2028\u2029]/g, '?');
 }

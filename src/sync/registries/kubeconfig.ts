@@ -78,7 +78,6 @@ async function entriesIn(path: string) {
   const folder = dirname(resolve(path));
   const options = { onInvalidEntry: 'filter' } as const;
   try {
-    // Detailed errors would quote the file, which has secrets.
     const file = (parse(text, { prettyErrors: false, logLevel: 'error' }) ?? {}) as KubeconfigFile;
     const pluginConfigOf = (cluster: Cluster): unknown => {
       const extensions = file.clusters?.find(({ name }) => name === cluster.name)?.cluster?.extensions;
@@ -98,8 +97,9 @@ async function entriesIn(path: string) {
         ...moreOfUser.parse(file.users?.[i]?.user ?? {}),
       })),
     };
-  } catch (cause) {
-    throw new SyncError(`${path} is not a valid kubeconfig; \`kubectl config view\` shows the mistake`, { cause });
+  } catch {
+    // The parser's error may quote the file, which has secrets.
+    throw new SyncError(`${path} is not a valid kubeconfig; \`kubectl config view\` shows the mistake`);
   }
 }
 

@@ -199,10 +199,7 @@ describe('invalid UTF-8', () => {
         { encoding: 'utf8' },
       );
     const refused = register(`"$(printf 'Jos\\351')"`);
-    expect([refused.status, refused.stderr]).toEqual([
-      2,
-      expect.stringContaining('the argument "Jos\ufffd" is not in UTF-8'),
-    ]);
+    expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('argument 10 is not in UTF-8')]);
     expect(register('\ufffd').status).toBe(0);
   });
 });

@@ -69,6 +69,7 @@ service {
 it.each([
   ['a.hcl', 'service {\n name = "web\n}', 'a.hcl:2: invalid HCL'],
   ['a.json', '{\n"a": 1,\n}', 'a.json:3: invalid JSON'],
+  ['a.hcl', 'token = Hunter2', 'a.hcl:1: invalid HCL: it has unexpected text; check its quotes, commas and brackets'],
   ['a.json', { service: 'web' }, 'a.json: service must be an object'],
   ['a.json', { ports: { http: 'x' } }, 'a.json: ports.http must be a number'],
   ['a.json', { check: { id: 'c', args: ['true'], interval: '1s' } }, 'set enable_local_script_checks'],

@@ -56,7 +56,7 @@ describe('the health check of a spec', () => {
 
   it.each([
     [{}, 'name: is required'],
-    [{ name: 'a b' }, 'name: is "a b", must be the name of an HTTP header'],
+    [{ name: 'a b' }, 'name: must be only the name of an HTTP header'],
     [{ name: 'a:' }, 'name: '],
     [{ name: 'a\n' }, 'name: '],
     [{ name: 'ä' }, 'name: '],
@@ -64,7 +64,7 @@ describe('the health check of a spec', () => {
     [{ name: 'Connection' }, 'name: is "Connection", which members set themselves; leave it out'],
     [{ name: 'CONTENT-LENGTH' }, 'name: '],
     [{ name: 'transfer-encoding' }, 'name: '],
-    [{ name: 'a', value: 'b\r\nc: d' }, 'value: is "b'],
+    [{ name: 'a', value: 'b\r\nc: d' }, 'value: must consist of printable ASCII'],
     [{ name: 'a', value: 'b\n' }, 'value: '],
     [{ name: 'a', value: 'b\0' }, 'value: '],
     [{ name: 'a', value: 'ä' }, 'value: '],

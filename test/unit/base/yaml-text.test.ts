@@ -53,7 +53,7 @@ describe('YAML', () => {
     ['zone: a\u00a0\n', /^f:1: has a no-break space/],
     ['zone: a\u00a0# b\n', /^f:1: has a no-break space/],
     ['a: 1\n\ufeffb: 2\n', /^f:2: has a special space \(U\+FEFF\)/],
-    ['zone: “eu 1”\n', /^f:1: has the quotes “”, which belong to the text; write "eu 1"$/],
+    ['zone: “eu 1”\n', /^f:1: has the quotes “”, which belong to the text; write straight ones: "\.\.\."$/],
     ['a: 1\nzone: !env ZONE\n', /^f:2: a word after "!" is not a supported tag; write the value itself, in quotes$/],
     ['at: !!timestamp 2020-01-01\n', /^f:1: !!timestamp is not a supported tag/],
     ['a: *b\nb: &b 1\n', /^f:1: an alias .* has no anchor/],

@@ -194,10 +194,10 @@ describe('keys in .env', () => {
     ['A=#fff', /"#", where the value ends for some programs/],
     ['A=x$HOME', /\$, which some programs replace/],
     ['A="x${B}"', /\$, which some programs replace/],
-    ['A="C:\\temp"', /has \\t, which programs read differently/],
-    ['A="a\\\\b"', /has \\\\, which programs read differently/],
-    ['A="a\\"b"', /has \\", which programs read differently/],
-    ['A="\\$5"', /has \\\$, which programs read differently/],
+    ['A="C:\\temp"', /has a backslash, which programs read differently/],
+    ['A="a\\\\b"', /has a backslash, which programs read differently/],
+    ['A="a\\"b"', /has a backslash, which programs read differently/],
+    ['A="\\$5"', /has a backslash, which programs read differently/],
     ['A="x" y', /has text after the closing "/],
     ['A="x', /has no other " at its end/],
     [`A='it\\'s'`, /has text after the closing '/],
@@ -288,7 +288,7 @@ describe('an export', () => {
     const values = ['', ' a b=c #d "q" ', "'$HOME'", 'C:\\tmp\\', '#'];
     const all = values.map((text, i) => entryOf(`web/K${i}`, text));
     expect(Object.values(read(`# web\n\n${exportText(all, 'docker', 'web/')}`, 'docker'))).toEqual(values);
-    expect(problems('A=1\r\nB\r\n', 'docker')).toEqual(['2: B: has no value; write NAME=value']);
+    expect(problems('A=1\r\nB\r\n', 'docker')).toEqual(['2: has no value; write NAME=value']);
   });
 
   it.each([

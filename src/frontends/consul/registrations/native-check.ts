@@ -1,3 +1,4 @@
+import { quoted } from '../../../domain/limits/field-checks.ts';
 import { isIP } from 'node:net';
 import { unescape as percentDecoded } from 'node:querystring';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
@@ -69,7 +70,7 @@ function httpCheck(fields: Fields, endpoint: CheckedEndpoint): Translated {
   // Go reads `http://:8080` as this machine.
   const url = URL.parse(text.replace(/^(https?:\/\/)(?=:\d+(?:[/?]|$))/, '$1[::]'));
   if (url === null || !/^https?:$/.test(url.protocol)) {
-    throw new BadRequest(`Invalid check: HTTP is ${JSON.stringify(text)}, must be a URL of http or https`);
+    throw new BadRequest(`Invalid check: HTTP is ${quoted(text)}, must be a URL of http or https`);
   }
   const tls = url.protocol === 'https:';
   const { otherHost, port } = targetOf(`${url.hostname}:${url.port || (tls ? 443 : 80)}`, endpoint, 'HTTP');
@@ -106,7 +107,7 @@ function headersOf(fields: Fields, { password, username }: URL): readonly { name
 
 function targetOf(target: string, endpoint: CheckedEndpoint, field: string): { otherHost: string; port: number } {
   const [, host = '', port = ''] = /^(.*):(\d{1,5})$/.exec(target) ?? [];
-  if (port === '') throw new BadRequest(`Invalid check: ${field} is ${JSON.stringify(target)}, must be host:port`);
+  if (port === '') throw new BadRequest(`Invalid check: ${field} is ${quoted(target)}, must be host:port`);
   return { otherHost: otherHostOf(host, endpoint), port: Number(port) === endpoint.port ? 0 : Number(port) };
 }
 

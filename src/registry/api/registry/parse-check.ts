@@ -135,6 +135,7 @@ function checkRequest({ body, headers, method, path }: CheckValues, at: (field: 
   }
 }
 
+/** An invalid name may be a whole header, so it is as secret as a value. */
 function checkHeader({ name, value }: CheckValues['headers'][number]['values'], path: string): void {
   const namePath = joinPath(path, 'name');
   checkPresent(namePath, name);
@@ -144,12 +145,12 @@ function checkHeader({ name, value }: CheckValues['headers'][number]['values'], 
     throw invalidField(namePath, `is ${quoted(name)}, which members set themselves; ${instead}`);
   }
   if (!isHeaderName(name)) {
-    throw invalidField(namePath, `is ${quoted(name)}, must be the name of an HTTP header, such as X-Token`);
+    throw invalidField(namePath, 'must be only the name of an HTTP header, such as X-Token');
   }
   const valuePath = joinPath(path, 'value');
   checkBytesMax(valuePath, value, apiLimits.checkHeaderValueBytesMax);
   if (!isHeaderValue(value)) {
-    throw invalidField(valuePath, `is ${quoted(value)}, must consist of printable ASCII characters and spaces`);
+    throw invalidField(valuePath, 'must consist of printable ASCII characters and spaces, without a line break');
   }
 }
 
