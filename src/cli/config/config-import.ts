@@ -2,6 +2,8 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry, ConfigOperation } from '../../client/config/config-types.ts';
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
+import { Permissions } from '../apply/permissions.ts';
 import { keyError } from './config-errors.ts';
 import { printableLine, valueText } from './config-text.ts';
 import { type CliContext, withRetryNotices } from '../context.ts';
@@ -52,6 +54,10 @@ const limits = {
 
 export async function importKeys(context: CliContext, { keys, notes }: KeyFile, flags: ImportFlags): Promise<void> {
   const { output } = context;
+  const { reasonBytesMax } = apiLimits;
+  // A member would say so only in the real run.
+  if (Buffer.byteLength(flags.reason ?? '') > reasonBytesMax)
+    throw ClientError.invalidField('reason', `has over ${reasonBytesMax} bytes; shorten it`);
   for (const note of notes) output.message(`note: ${note}`);
   await withRetryNotices(context, async (client) => {
     const steps = await planSteps(client, context.namespace, keys, flags.secret);
@@ -70,7 +76,8 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
       if (failure !== undefined) break;
     }
     await report(context, steps, versions, flags);
-    await noteReleases(client, context, [...versions.keys()]);
+    await noteReleases(client, context, flags.dryRun ? changes : [...versions.keys()]);
+    if (flags.dryRun) await warnOfPermissions(client, context, changes);
     if (failure === undefined) return;
     const { hint, message } = failure;
     const left = changes.length - versions.size;
@@ -197,6 +204,17 @@ export async function writeKeys(
     if (error instanceof ClientError) return keyError(error, batch[0]?.after.put ?? '');
     throw error;
   }
+}
+
+/** A caller that only reads may preview an import, so this is no error. */
+async function warnOfPermissions(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  changes: readonly Step[],
+): Promise<void> {
+  const settings = changes.map(({ after }) => ({ kind: 'setting', namespace, name: after.put }));
+  const lack = await (await Permissions.of(client)).lackOf('change', settings);
+  if (lack !== undefined) output.message(`warning: the real run may fail: ${lack}`);
 }
 
 /** Warns about written keys with an active release, since some instances will not get the new value. */

@@ -184,16 +184,20 @@ async function printStarted(
   client: RollcallClient,
   { namespace, output }: CliContext,
   key: string,
-  { service = key.split('/')[0] ?? '', share }: ReleaseFlags,
+  { service, share }: ReleaseFlags,
   { header, version }: ConfigWritten,
 ): Promise<void> {
   if (output.format === 'json') {
     return output.json('rollcall.config-release.v1', { namespace, key, share, version, ...writtenBy(header) });
   }
   const word = quoteIfNeeded(key);
-  const reached = await reachedText(client, namespace, service, { key, share });
+  const reached = await reachedText(client, namespace, service ?? key.split('/')[0] ?? '', { key, share });
   output.message(reached ?? `each instance gets the new value of ${key} with a chance of ${share} %`);
-  if (reached === undefined) output.message('to see which instances of a service get it, add --service NAME');
+  if (reached === undefined && service !== undefined)
+    output.message(`warning: ${service} has no instance that you may read; check its name`);
+  else if (reached === undefined) output.message('to see which instances of a service get it, add --service NAME');
+  if ((await client.config.get(key, { namespace })).entry === undefined)
+    output.message(`note: there is no key ${key} yet, so the other instances have no value; check its name`);
   output.message(
     `next: \`rollcall config promote ${word}\` gives it to all, \`rollcall config abort ${word}\` to none`,
   );

@@ -120,16 +120,17 @@ function addRollback(config: Command, io: CliIo): void {
     .action(async (key: string, { ifVersion, reason, to }: RollbackFlags) => {
       const context = contextOf(rollback, io);
       const options = { namespace: context.namespace, toVersion: to, ifVersion, reason };
-      const written = await withKeyAdvice(context, key, async (client) => {
+      await withKeyAdvice(context, key, async (client) => {
         if (to === undefined) await rejectDuringRelease(client, context, key);
         const { namespace } = context;
-        return client.config.rollback(key, options).catch(async (error: unknown) => {
+        const written = await client.config.rollback(key, options).catch(async (error: unknown) => {
           if (!(error instanceof ClientError) || error.field !== 'key') throw error;
           const { entries } = await client.config.history(key, { namespace });
           throw entries.length === 0 ? unknownKey(context, key) : error;
         });
+        await printWritten(context, key, { ...written, changed: true });
+        await noteRelease(client, context, key);
       });
-      await printWritten(context, key, { ...written, changed: true });
     });
 }
 

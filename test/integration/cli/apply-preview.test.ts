@@ -221,6 +221,20 @@ it('names the source whose object a run without one overwrites', async () => {
   expect(stdout).toMatch(/^changed .*the source owned\/one/);
 });
 
+it('says in the preview of an import what would limit the real one', async () => {
+  await run('config release a 2 --share 10 -n import');
+  const { stderr } = await run('config import - -n import --dry-run', 'reader', 'a: 1');
+  expect(stderr).toMatch(/releases give some instances other values of a\n.*lacks .* configure=key:import\/a/);
+  expect((await run(`config import - --dry-run --reason ${'x'.repeat(257)}`, undefined, 'a: 1')).exitCode).toBe(2);
+});
+
+it('says if a release or a rollback may not reach what was meant', async () => {
+  const { stderr } = await run('config release typo 2 --share 10 --service wbe -n reach');
+  expect(stderr).toMatch(/wbe has no instance.*\n.*there is no key typo/);
+  for (const value of [1, 3]) await run(`config set typo ${value} -n reach`);
+  expect((await run('config rollback typo --to 1 -n reach')).stderr).toContain('a release gives 10 %');
+});
+
 it('prunes what a killed run has written, and what it has not reached', async () => {
   const text = (value: number): string => `settings: { a: ${value} }\npolicies: [{ service: db, warmUp: ${value}m }]`;
   await run('apply -f - -n killed --source git', undefined, text(1));

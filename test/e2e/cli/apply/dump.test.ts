@@ -31,6 +31,8 @@ beforeAll(async () => {
   for (const key of [...texts, 'v', 'v/', 'k'.repeat(2_048)]) await client.config.put(key, 'x', { namespace });
   await client.config.put('binary', Uint8Array.of(0, 255, 10), { namespace, flags: 7 });
   for (const key of ['a', 'b', 'c']) await client.config.put(`large/${key}`, 'x'.repeat(512 * 1024), { namespace });
+  await client.config.put('typed/n', 'no number', { namespace });
+  await client.config.put('typed/.schema', '{"properties":{"n":{"type":"integer"}}}', { namespace });
   const endpoints = [{ name: 'm', protocol: 'http', address: '::1', port: 1 }];
   const metadata = Object.fromEntries(texts.map((text) => [text, text]));
   const check = { kind: 'ttl', intervalMs: 3_600_000 } as const;
@@ -53,6 +55,7 @@ beforeAll(async () => {
     'callers pay --mode open --allow web,billing/invoices,spiffe://other/a',
     'callers ext --mode open --identity spiffe://other/ns/a/sa/ext --allow web',
     'role set web --allow register,read=web --allow read=key:default/web/* --allow configure=lock:default/a --for cert:web',
+    'role set wild --allow read=role:* --for cert:*',
     'role enforce trial',
   ])
     await origin.must(line);
