@@ -372,6 +372,14 @@ def test_grpcio(rules: Rules, client: Client, files: dict[str, Any]) -> None:
         server.stop(None).wait()
 
 
+def test_an_intermediate_as_the_root(start: Start, client: Client, files: dict[str, Any]) -> None:
+    intermediate = ROOT.create_child_ca()
+    replace(files["identity_roots"], intermediate.cert_pem.bytes())
+    with ExitStack() as stack:
+        send = sender("httpx", client, stack)
+        assert start("web", root=intermediate).caller(send("GET", "http://web/")) == "front"
+
+
 def test_files_of_other_issuers(
     start: Start, rules: Rules, cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

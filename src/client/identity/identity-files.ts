@@ -15,7 +15,7 @@ export interface IdentityPaths {
 export interface IdentitySet {
   /** The PEM text of the files, named as in the options of `node:tls`. */
   readonly pem: { readonly cert: string; readonly key: string; readonly ca: string };
-  /** Presents the certificate, and trusts only the roots. */
+  /** Presents the certificate, and trusts only the roots. These may be intermediate CAs, as from cert-manager. */
   readonly context: SecureContext;
   /** The certificate's SPIFFE ID; undefined if it has none. */
   readonly id: string | undefined;
@@ -114,7 +114,9 @@ function setOf(pem: IdentitySet['pem'], paths: IdentityPaths): IdentitySet {
   if (!leaf.checkPrivateKey(key)) {
     throw new Error(`the key in ${paths.key} does not match the certificate in ${paths.certificate}`);
   }
-  const context = explained(`${paths.certificate} cannot be used for TLS`, () => createSecureContext(pem));
+  const context = explained(`${paths.certificate} cannot be used for TLS`, () =>
+    createSecureContext({ allowPartialTrustChain: true, ...pem }),
+  );
   return { pem, context, id: spiffeIdIn(leaf.subjectAltName), expiresMs: Date.parse(leaf.validTo) };
 }
 

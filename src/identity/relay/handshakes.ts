@@ -1,9 +1,13 @@
-import { constants } from 'node:crypto';
+import { constants, type X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
 import type { IdentitySet } from '../../client/identity/identity-files.ts';
+import { ownCertificateOf } from '../own-certificate.ts';
 import { relayLimits } from './limits.ts';
+
+/** OpenSSL's trust settings in DER: trusted for clientAuth. */
+const trustedForClients = Buffer.from('300c300a06082b06010505070302', 'hex');
 
 /** Ends TLS on connections that another server has accepted. */
 export class Handshakes {
@@ -26,9 +30,10 @@ export class Handshakes {
     server.emit('connection', socket);
   }
 
-  #serverOf({ pem }: IdentitySet): Server {
+  #serverOf(set: IdentitySet): Server {
     const server = createServer({
-      ...pem,
+      ...set.pem,
+      ca: ownCertificateOf(set).roots.map(anchorOf),
       requestCert: true,
       rejectUnauthorized: false,
       minVersion: 'TLSv1.2',
@@ -44,6 +49,14 @@ export class Handshakes {
       else onSecured(secured);
     });
   }
+}
+
+/** Makes OpenSSL trust an intermediate CA without its root. The servers of Node.js ignore `allowPartialTrustChain`. */
+function anchorOf({ raw }: X509Certificate): string {
+  const lines = Buffer.concat([raw, trustedForClients])
+    .toString('base64')
+    .replace(/.{1,64}/g, '$&\n');
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
 }
 
 function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {

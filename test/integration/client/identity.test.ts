@@ -69,7 +69,7 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
   });
 
   it.each([
-    ['a foreign root', () => certificateOf(foreign, 'web'), /trusted root|unable to verify/],
+    ['a foreign root', () => certificateOf(foreign, 'web'), /trusted root|unable to get local issuer/],
     ['an expired certificate', () => certificateOf(root, 'web', 'expired'), /not valid now|has expired/],
   ])('sends nothing to a server with %s, and calls another', async (_, issued, problem) => {
     const { caller, member, port, relay } = await scene(protocol, await issued());
@@ -125,7 +125,7 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
     await Promise.all(lanes);
     expect([...results]).toEqual(['hello']);
     store.write(shop, foreign);
-    await expect.poll(call, slowly).toMatch(/trusted root|unable to verify|self.signed/);
+    await expect.poll(call, slowly).toMatch(/trusted root|unable to get local issuer|self.signed/);
   });
 
   it('keeps the rule in another cluster, and after a restart', async () => {
