@@ -25,8 +25,8 @@ export interface KeeperOptions {
   readonly directory: string;
   /** The files of another issuer. Default: the keeper obtains certificates from the members. */
   readonly foreignPaths?: IdentityPaths | undefined;
-  /** Only for a relay, which also needs a rule. */
-  readonly relayReport?: (() => RelayReport) | undefined;
+  /** Only for a relay, which also needs a rule. `isWhole`: the cluster may have lost the earlier reports. */
+  readonly relayReport?: ((isWhole: boolean) => RelayReport) | undefined;
   /** `start` resolves without files if the permission is missing, and the keeper gets them later. */
   readonly mayStartDenied?: boolean;
   readonly notice: (message: string) => void;
@@ -184,7 +184,7 @@ export class IdentityKeeper {
 
   async #round(signal: AbortSignal): Promise<number> {
     const { foreignPaths, orders, relayReport } = this.#options;
-    const relayed = relayReport?.();
+    const relayed = relayReport?.(this.rule?.clusterId !== this.#clusterId);
     const synced = await orders.sync(this.#report(relayed), signal);
     relayed?.confirm();
     this.#adopt(synced);

@@ -7,6 +7,8 @@ import { chainToRoot, rootIdOf } from '../domain/security/chains.ts';
 export interface OwnCertificate {
   readonly roots: readonly X509Certificate[];
   readonly rootIds: readonly string[];
+  /** The trust domains that the roots name. */
+  readonly rootDomains: readonly string[];
   /** The id of the root that the certificate descends from; undefined: of none of them. */
   readonly ownRoot: string | undefined;
   readonly validFromMs: number;
@@ -20,6 +22,11 @@ export function certificatesIn(pem: string): X509Certificate[] {
   return pemParts(pem)
     .filter((part) => part.startsWith('-----BEGIN CERTIFICATE'))
     .map((part) => new X509Certificate(part));
+}
+
+/** The trust domain of a CA that names one, as SPIRE's do. */
+export function domainOfRoot({ subjectAltName = '' }: X509Certificate): string | undefined {
+  return /^URI:spiffe:\/\/([a-z0-9._-]+)$/.exec(subjectAltName)?.[1];
 }
 
 /** The id of the root that the first certificate descends from. */
@@ -38,6 +45,7 @@ export function ownCertificateOf(set: IdentitySet): OwnCertificate {
   const own = {
     roots,
     rootIds: roots.map(rootIdOf),
+    rootDomains: [...new Set(roots.flatMap((root) => domainOfRoot(root) ?? []))],
     ownRoot: rootOfChain(chain, roots),
     validFromMs: Date.parse(chain[0]?.validFrom ?? ''),
     // Node.js has the extended usages under this name. Without any, all are allowed.

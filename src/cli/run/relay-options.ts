@@ -13,6 +13,7 @@ import { addressOf, type Check } from './local-check.ts';
 export interface IdentityFlags extends ForeignFlags {
   readonly identity?: string;
   readonly relay?: readonly string[];
+  readonly relayFromLoopback?: true;
   readonly wait: boolean;
 }
 
@@ -27,9 +28,13 @@ export interface IdentityPlan {
   readonly directory: string;
   readonly foreignPaths: IdentityPaths | undefined;
   readonly relays: readonly RelayPlan[];
+  readonly isFromLoopback: boolean;
+  /** The endpoints that have no relay beside those that have one, unless `NAME=none` says so. */
+  readonly unrelayed: readonly string[];
 }
 
 const relayText = /^(?:([^=]+)=)?(\d{1,5}|\{port\})$/;
+const noRelayText = /^([^=]+)=none$/;
 
 export function addIdentityOptions(run: Command): void {
   run
@@ -41,15 +46,20 @@ export function addIdentityOptions(run: Command): void {
     .option(
       '--relay <port>',
       'listen at the first endpoint, end TLS, check the caller, and pass the bytes to CMD at this port on loopback; ' +
-        'NAME=PORT does so for the endpoint NAME; may be repeated',
+        'NAME=PORT does so for the endpoint NAME, and NAME=none leaves it open on purpose; may be repeated',
       collecting(checkedRelay),
+    )
+    .option(
+      '--relay-from-loopback',
+      'connect to CMD from loopback, so that it trusts every caller as a local one; ' +
+        'default: from the address of the endpoint',
     );
   withForeignOptions(run);
 }
 
 function checkedRelay(text: string): string {
   const [, , port = '0'] = relayText.exec(text) ?? [];
-  if (port === '{port}' || (Number(port) >= 1 && Number(port) <= 65_535)) return text;
+  if (port === '{port}' || noRelayText.test(text) || (Number(port) >= 1 && Number(port) <= 65_535)) return text;
   throw new InvalidArgumentError(`"${text}" is not a port; write e.g. 8080, or admin=9090.`);
 }
 
@@ -61,7 +71,14 @@ export function identityPlanOf(
   context: CliContext,
 ): IdentityPlan | undefined {
   const foreignPaths = foreignPathsOf(flags, context);
-  const relays = (flags.relay ?? []).map((text) => relayPlanOf(text.replace('{port}', freePort), instance));
+  const texts = flags.relay ?? [];
+  const open = texts.flatMap((text) => noRelayText.exec(text)?.[1] ?? []).map((name) => endpointOf(name, instance));
+  const relays = texts
+    .filter((text) => !noRelayText.test(text))
+    .map((text) => relayPlanOf(text.replace('{port}', freePort), instance));
+  const isFromLoopback = flags.relayFromLoopback === true;
+  if (relays.length === 0 && (isFromLoopback || open.length > 0))
+    throw wrong('relay', 'no endpoint has a relay', 'name the port of CMD, as in --relay 8080');
   if (flags.identity === undefined) {
     if (foreignPaths === undefined && relays.length === 0) return undefined;
     throw wrong(
@@ -72,19 +89,26 @@ export function identityPlanOf(
   }
   if (relays.length > 0 && !flags.wait)
     throw wrong('relay', '--relay cannot be used with --no-wait', 'leave it out: the relay listens once CMD does');
-  if (new Set(relays.map(({ endpoint }) => endpoint)).size < relays.length)
+  const named = new Set([...open, ...relays.map(({ endpoint }) => endpoint)]);
+  if (named.size < texts.length)
     throw wrong('relay', 'an endpoint has two relays', 'name each endpoint once, as in --relay admin=9090');
   if (relayKey in (instance.metadata ?? {})) throw wrong('meta', `only a relay sets ${relayKey}`, 'leave that key out');
-  return { directory: resolve(context.io.workingDirectory, flags.identity), foreignPaths, relays };
+  const unrelayed = instance.endpoints.filter((each) => relays.length > 0 && !named.has(each)).map(({ name }) => name);
+  const directory = resolve(context.io.workingDirectory, flags.identity);
+  return { directory, foreignPaths, relays, isFromLoopback, unrelayed };
 }
 
-function relayPlanOf(text: string, { check, endpoints }: InstanceInput): RelayPlan {
+/** @param name Undefined: the first. */
+function endpointOf(name: string | undefined, { endpoints }: InstanceInput): Endpoint {
+  const endpoint = endpoints.find((each) => name === undefined || each.name === name);
+  if (endpoint !== undefined) return endpoint;
+  throw wrong('relay', `--relay names ${name}, which is no endpoint`, 'use a name of --endpoint');
+}
+
+function relayPlanOf(text: string, instance: InstanceInput): RelayPlan {
+  const { check, endpoints } = instance;
   const [, name, port] = relayText.exec(text) ?? [];
-  const named = (wanted: string | undefined): Endpoint | undefined =>
-    endpoints.find((each) => wanted === undefined || each.name === wanted);
-  const [endpoint, programPort] = [named(name), Number(port)];
-  if (endpoint === undefined)
-    throw wrong('relay', `--relay names ${name}, which is no endpoint`, 'use a name of --endpoint');
+  const [endpoint, programPort] = [endpointOf(name, instance), Number(port)];
   if (/^(?:https|grpcs|wss|tls)$/.test(endpoint.protocol)) {
     throw wrong(
       'endpoint',
@@ -99,7 +123,8 @@ function relayPlanOf(text: string, { check, endpoints }: InstanceInput): RelayPl
       'give CMD another port, as in --endpoint main=http://:8443 --relay 8080',
     );
   }
-  const isRelayed = (check?.kind === 'http' || check?.kind === 'grpc') && named(check.endpoint) === endpoint;
+  const isRelayed =
+    (check?.kind === 'http' || check?.kind === 'grpc') && (check.endpoint ?? endpoints[0]?.name) === endpoint.name;
   if (isRelayed && check.tls)
     throw wrong('health', 'CMD gets plaintext behind a relay', 'write --health http:/path, or grpc');
   return { endpoint, programPort, check: isRelayed ? check : undefined };

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { HealthCheck, InstanceInput } from '../../client/types.ts';
-import { relayIdentityKey, relayKey, type RelayState } from '../../domain/security/relays.ts';
+import { relayIdentityKey, relayKey, type RelayState, unrelayedKey } from '../../domain/security/relays.ts';
 import { identityVariables } from '../../identity/environment.ts';
 import { IdentityError } from '../../identity/identity-directory.ts';
 import { IdentityKeeper } from '../../identity/identity-keeper.ts';
@@ -26,6 +26,7 @@ const pollMs = 20;
 
 /** The identity of the command that `rollcall run` starts, and the relays in front of it. */
 export class RunIdentity {
+  readonly #plan: IdentityPlan;
   readonly #keeper: IdentityKeeper;
   readonly #relays: readonly Relay[];
   readonly #clock: Clock;
@@ -43,7 +44,7 @@ export class RunIdentity {
     context: CliContext,
     client: RollcallClient,
   ) {
-    const { directory, foreignPaths, relays } = plan;
+    const { directory, foreignPaths, relays } = (this.#plan = plan);
     const clock = (this.#clock = clockOf(context));
     const warn = (this.#warn = (text) => context.output.message(`rollcall: ${text}`));
     const log = new CallerLog(clock);
@@ -61,7 +62,11 @@ export class RunIdentity {
       relayReport:
         relays.length === 0
           ? undefined
-          : () => log.report(this.#relays.flatMap(({ connections }) => [...connections.peers()])),
+          : (isWhole) =>
+              log.report(
+                this.#relays.flatMap(({ connections }) => [...connections.peers()]),
+                isWhole,
+              ),
       notice: isQuiet ? () => undefined : warn,
       warn,
     });
@@ -94,12 +99,21 @@ export class RunIdentity {
   async #start(target: string): Promise<void> {
     for (const { programPort } of this.#relays) this.#releases.push(await claimPort(programPort, target));
     await this.#keeper.start();
-    const { files, rule } = this.#keeper;
+    const { files, paths, rule } = this.#keeper;
     if (this.#relays.length === 0) {
       if (rule !== undefined && rule.mode !== 'open')
         this.#warn(`the service has the mode ${rule.mode}, so calls with an identity fail here; add --relay`);
     } else if (files.current && !ownCertificateOf(files.current).isForServers) {
       throw new IdentityError('the certificate is not valid for a server', 'issue it with the usage serverAuth');
+    }
+    for (const name of this.#plan.unrelayed) {
+      const effect = 'anybody can call it, and from the mode report on, calls with an identity fail there';
+      this.#warn(`the endpoint ${name} has no relay, so ${effect}; add --relay ${name}=PORT, or ${name}=none`);
+    }
+    const domains = files.current ? ownCertificateOf(files.current).rootDomains : [];
+    if (domains.length > 1) {
+      const effect = 'callers accept a server of any of them under any name';
+      this.#warn(`${paths.roots} has roots of ${domains.join(' and ')}, and ${effect}; keep one trust domain in it`);
     }
   }
 
@@ -148,6 +162,7 @@ export class RunIdentity {
       service,
       relays,
       programPort,
+      isFromLoopback: this.#plan.isFromLoopback,
       host: endpoint.address,
       port: endpoint.port,
       protocol: endpoint.protocol,
@@ -214,7 +229,12 @@ export class RunIdentity {
 
   #announce(): void {
     const state: RelayState = this.#exposed.size > 0 ? 'exposed' : 'loopback';
-    this.#onMetadata({ [relayKey]: state, [relayIdentityKey]: this.#keeper.files.current?.id ?? '' });
+    const { unrelayed } = this.#plan;
+    this.#onMetadata({
+      [relayKey]: state,
+      [relayIdentityKey]: this.#keeper.files.current?.id ?? '',
+      ...(unrelayed.length > 0 && { [unrelayedKey]: unrelayed.join(' ') }),
+    });
   }
 
   /** Before enforcement, plaintext callers need no certificate of the relay. */

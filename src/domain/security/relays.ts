@@ -11,6 +11,7 @@ export interface SeenCaller {
   readonly name: string;
   readonly timeMs: number;
   readonly rejected: boolean;
+  readonly beforeReport: boolean;
 }
 
 export function seenKeyOf({ name, proof }: Pick<SeenCaller, 'name' | 'proof'>): string {
@@ -22,6 +23,9 @@ export const relayKey = 'rollcall-relay';
 
 /** The metadata key with the SPIFFE ID in the relay's certificate. */
 export const relayIdentityKey = 'rollcall-identity';
+
+/** The metadata key with the names of the instance's endpoints that have no relay, separated by spaces. */
+export const unrelayedKey = 'rollcall-unrelayed';
 
 /** Where the program behind a relay listens. `exposed`: also beyond loopback, so callers can pass the relay. */
 export type RelayState = 'loopback' | 'exposed';

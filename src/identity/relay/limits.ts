@@ -18,6 +18,8 @@ export const relayLimits = {
   examineMs: 5_000,
   /** How long a caller may keep an idle connection that the program has closed. */
   lingerMs: 30_000,
+  /** How long the last bytes may take to arrive, before a reset follows them. */
+  resetDelayMs: 500,
   /** Different callers between two reports. */
   callersMax: 2_000,
 } as const;

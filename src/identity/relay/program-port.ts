@@ -11,7 +11,7 @@ export async function isListed(port: number): Promise<boolean> {
 }
 
 /** The loopback address at which the program accepts connections; undefined: at none. */
-export async function loopbackHostOf(port: number, first: string = '127.0.0.1'): Promise<string | undefined> {
+export async function loopbackHostOf(port: number, first: string): Promise<string | undefined> {
   for (const host of new Set([first, '127.0.0.1', '::1'])) if ((await attempt(host, port)) !== 'refused') return host;
   return undefined;
 }

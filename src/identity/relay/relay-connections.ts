@@ -7,10 +7,12 @@ import { SharedQuota } from '../../domain/limits/shared-quota.ts';
 import type { CallerRule } from '../../domain/security/caller-rule.ts';
 import { relayHealthPath } from '../../domain/security/relays.ts';
 import { ownCertificateOf } from '../own-certificate.ts';
+import { Dialer } from './dialer.ts';
 import { HandshakeQueue, Handshakes } from './handshakes.ts';
 import { relayLimits } from './limits.ts';
 import { reject, respond } from './responses.ts';
-import { splice } from './splice.ts';
+import { plainAddress } from './source-address.ts';
+import { Leg, splice } from './splice.ts';
 import { admits, type Peer, peerOf, rejectionOf } from './verdict.ts';
 
 export interface ConnectionOptions {
@@ -20,8 +22,12 @@ export interface ConnectionOptions {
   readonly protocol: string;
   readonly rule: () => CallerRule | undefined;
   readonly identity: () => IdentitySet | undefined;
-  /** Where the program listens. */
-  readonly program: () => { readonly host: string; readonly port: number };
+  /** Where the program listens, and the address from which to connect for a caller that has reached this one. */
+  readonly program: (reached: string) => {
+    readonly host: string;
+    readonly port: number;
+    readonly localAddress: string;
+  };
   /** The result of each attempt to connect there. */
   readonly onProgram: (accepts: boolean) => void;
   readonly onCaller: (peer: Peer, isRejected: boolean) => void;
@@ -35,7 +41,10 @@ export interface ConnectionOptions {
 
 /** A connection without a verdict yet. */
 interface Arrival {
+  readonly tcp: Socket;
   readonly address: string;
+  /** The relay's own address on this connection. */
+  readonly reached: string;
   /** Frees its place among those, and ends their timeout. */
   readonly settle: () => void;
 }
@@ -53,8 +62,9 @@ export class RelayConnections {
   readonly #admitted: SharedQuota;
   readonly #queue: HandshakeQueue;
   readonly #handshakes: Handshakes;
+  readonly #dialer: Dialer;
   readonly #waiting = new Set<Socket>();
-  readonly #open = new Map<Socket, Peer>();
+  readonly #open = new Map<Leg, Peer>();
   readonly #bytes = new WeakMap<Socket, number>();
   /** Those that `peers` has last left out. */
   readonly #unused = new WeakSet<Socket>();
@@ -65,6 +75,7 @@ export class RelayConnections {
     const pendingMax = Math.min(relayLimits.pendingMax, Math.floor(descriptors / 4));
     this.#options = options;
     this.#queue = new HandshakeQueue(options.clock);
+    this.#dialer = new Dialer(options.clock);
     this.#isHttp = /^(?:http|grpc|ws|h2c|http2)$/.test(protocol);
     this.#handshakes = new Handshakes(/^(?:grpc|h2c|http2)$/.test(protocol) ? 'h2' : 'http/1.1');
     this.#pending = new SharedQuota(pendingMax);
@@ -73,7 +84,7 @@ export class RelayConnections {
 
   /** The callers with an open connection. One of HTTP or gRPC without an identity counts only while it is used. */
   *peers(): Generator<Peer> {
-    for (const [socket, peer] of this.#open) {
+    for (const [{ stream: socket }, peer] of this.#open) {
       this.#unused.delete(socket);
       if (peer.proof === 'identity' || !this.#isIdle(socket)) yield peer;
       else this.#unused.add(socket);
@@ -82,19 +93,19 @@ export class RelayConnections {
 
   /** Some caller has not been sent all that the program has written. */
   get isSending(): boolean {
-    return [...this.#open.keys()].some(({ writableFinished }) => !writableFinished);
+    return [...this.#open.keys()].some(({ stream }) => !stream.writableFinished);
   }
 
   /** @param socket Must allow a half-open connection. */
   take(socket: Socket): void {
     const { clock, onLimit, rule } = this.#options;
-    const address = socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '').replace(/%.*/, '');
+    const [address, reached] = [plainAddress(socket.remoteAddress ?? ''), plainAddress(socket.localAddress ?? '')];
     const drop = (): void => {
       onLimit(`${this.#pending.limit} connections that wait for their handshake`);
       socket.destroy();
     };
     socket.on('error', () => socket.destroy());
-    if (address === undefined) return void socket.destroy();
+    if (address === '' || reached === '') return void socket.destroy();
     const holding = this.#pending.acquire(address, drop);
     if (holding === undefined) return drop();
     const timeout = clock.setTimer(relayLimits.pendingMsMax, () => socket.destroy());
@@ -104,7 +115,7 @@ export class RelayConnections {
       holding.release();
       this.#waiting.delete(socket);
     };
-    const arrival = { address, settle };
+    const arrival = { tcp: socket, address, reached, settle };
     const onReadable = (): void => {
       silence.cancel();
       const first = socket.read() as Buffer | null;
@@ -128,18 +139,19 @@ export class RelayConnections {
     const { identity, onCaller, rule } = this.#options;
     const [present, set] = [rule(), identity()];
     const rootIds = set === undefined ? [] : ownCertificateOf(set).rootIds;
-    for (const [socket, peer] of this.#open) {
+    for (const [leg, peer] of this.#open) {
       const isAdmitted = admits(present, peer);
       if (isAdmitted && (peer.root === undefined || rootIds.includes(peer.root))) continue;
       // `peers` has run only a moment ago, so the bytes since then say too little.
-      if (!isAdmitted && !(this.#unused.has(socket) && this.#isIdle(socket))) onCaller(peer, true);
-      this.#open.delete(socket);
-      socket.destroy();
+      if (!isAdmitted && !(this.#unused.has(leg.stream) && this.#isIdle(leg.stream))) onCaller(peer, true);
+      this.#open.delete(leg);
+      leg.abort();
     }
   }
 
   closeAll(): void {
-    for (const socket of [...this.#waiting, ...this.#open.keys()]) socket.destroy();
+    for (const socket of this.#waiting) socket.destroy();
+    for (const leg of this.#open.keys()) leg.abort();
   }
 
   /** A caller that has changed to TLS may leave its former connections in a pool for good. */
@@ -173,26 +185,30 @@ export class RelayConnections {
     }
   }
 
-  #judge(socket: Socket, peer: Peer, { settle }: Arrival): void {
-    const { onCaller, onLimit, onProgram, program, rule, service } = this.#options;
+  #judge(socket: Socket, shown: Peer, { reached, settle, tcp }: Arrival): void {
+    const { clock, onCaller, onLimit, onProgram, program, rule, service } = this.#options;
+    const peer = shown.proof === 'plaintext' && rule()?.mode === 'open' ? { beforeReport: true, ...shown } : shown;
     const isAdmitted = admits(rule(), peer);
     onCaller(peer, !isAdmitted);
     if (!isAdmitted) return this.#isHttp ? reject(socket, rejectionOf(service, rule(), peer)) : void socket.destroy();
     settle();
+    const leg = new Leg(socket, tcp);
     const drop = (): void => {
       onLimit(`${this.#admitted.limit} connections`);
-      socket.destroy();
+      leg.abort();
     };
     const holding = this.#admitted.acquire(peer.name, drop);
     if (holding === undefined) return drop();
-    this.#open.set(socket, peer);
+    this.#open.set(leg, peer);
     socket.setKeepAlive(true, keepAliveMs).once('close', () => {
       holding.release();
-      if (this.#open.delete(socket) && !this.#isIdle(socket)) onCaller(peer, false);
+      if (this.#open.delete(leg) && !this.#isIdle(socket)) onCaller(peer, false);
     });
-    const inner = splice(socket, program());
-    inner.once('connect', () => onProgram(true));
-    inner.on('error', ({ code }: NodeJS.ErrnoException) => code === 'ECONNREFUSED' && onProgram(false));
+    const options = { noDelay: true, allowHalfOpen: true, ...program(reached) };
+    splice(leg, (onread) => this.#dialer.connect({ onread, ...options }), clock).then(
+      () => onProgram(true),
+      ({ code, message }: NodeJS.ErrnoException) => (code === 'ECONNREFUSED' ? onProgram(false) : onLimit(message)),
+    );
   }
 }
 

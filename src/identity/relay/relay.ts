@@ -1,10 +1,11 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { type AddressInfo, createServer, isIPv6, type Server } from 'node:net';
 import { pause } from '../../client/connection/backoff.ts';
 import { IdentityError } from '../identity-directory.ts';
 import { relayLimits } from './limits.ts';
 import { exposedHostOf, isListed, loopbackHostOf } from './program-port.ts';
 import { type ConnectionOptions, RelayConnections } from './relay-connections.ts';
+import { type SourceOf, sourcesFor, sourceWarning } from './source-address.ts';
 
 export interface RelayOptions extends Omit<ConnectionOptions, 'onProgram' | 'program'> {
   /** The endpoint. If this machine lacks its address, as behind NAT, the relay listens on all of its own. */
@@ -12,6 +13,8 @@ export interface RelayOptions extends Omit<ConnectionOptions, 'onProgram' | 'pro
   readonly port: number;
   /** Where the program listens on loopback. */
   readonly programPort: number;
+  /** Connects from the program's own address, so that every caller looks local. */
+  readonly isFromLoopback: boolean;
   /** Gets another address at which the program accepts connections. Before the relay listens, it may throw. */
   readonly onExamined: (exposedHost: string | undefined, isListening: boolean) => void;
   /** Why the relay must accept nobody; '': it may. */
@@ -28,6 +31,8 @@ export class Relay {
   readonly #stopped = new AbortController();
   #server: Server | undefined;
   #programHost = '127.0.0.1';
+  #sourceOf: SourceOf = (reached) => reached;
+  readonly #warnings = new Set<string>();
   #acceptedMs = Number.NEGATIVE_INFINITY;
   #examinedMs = Number.NEGATIVE_INFINITY;
   #obstacle = '';
@@ -36,7 +41,11 @@ export class Relay {
     this.#options = options;
     this.connections = new RelayConnections({
       ...options,
-      program: () => ({ host: this.#programHost, port: options.programPort }),
+      program: (reached) => ({
+        host: this.#programHost,
+        port: options.programPort,
+        localAddress: this.#source(reached),
+      }),
       onProgram: (accepts) => (accepts ? (this.#acceptedMs = options.clock.monotonicMs()) : this.suspend()),
     });
   }
@@ -84,8 +93,9 @@ export class Relay {
     if (this.isListening && clock.monotonicMs() - this.#examinedMs >= relayLimits.examineMs) await this.#examine();
     if (this.isListening && clock.monotonicMs() - this.#acceptedMs < relayLimits.probeMs) return;
     if (this.isListening && (await isListed(programPort))) return;
-    const host = await loopbackHostOf(programPort, this.#programHost);
+    const host = await loopbackHostOf(programPort, isIPv6(this.#options.host) ? '::1' : '127.0.0.1');
     if (host === undefined) return this.suspend();
+    if (!this.isListening || host !== this.#programHost) this.#sourceOf = await sourcesFor(host);
     this.#programHost = host;
     if (this.isListening || this.#stopped.signal.aborted) return;
     await this.#examine();
@@ -102,6 +112,17 @@ export class Relay {
             : 'give the endpoint and the program different ports, and stop what else listens there';
         throw new IdentityError(`the relay cannot listen on ${own}:${port} (${code})`, hint);
       });
+    const { address } = this.#server.address() as AddressInfo;
+    // This warns before the first caller arrives.
+    if (address !== '::' && address !== '0.0.0.0') this.#source(address);
+  }
+
+  #source(reached: string): string {
+    if (this.#options.isFromLoopback) return this.#programHost;
+    const source = this.#sourceOf(reached);
+    const warning = sourceWarning(reached, source);
+    if (warning !== undefined && this.#warnings.size < this.#warnings.add(warning).size) this.#options.warn(warning);
+    return source;
   }
 
   async #examine(): Promise<void> {

@@ -1,9 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import type { CallerRule } from '../../domain/security/caller-rule.ts';
+import { chainToRoot, rootIdOf } from '../../domain/security/chains.ts';
 import type { Proof } from '../../domain/security/relays.ts';
-import { callerText, serviceOfId, spiffeIdIn } from '../../domain/security/spiffe-id.ts';
-import { rootOfChain } from '../own-certificate.ts';
+import { callerText, serviceOfId, spiffeIdIn, trustDomainOf } from '../../domain/security/spiffe-id.ts';
+import { domainOfRoot } from '../own-certificate.ts';
 
 /** Who has opened a connection. */
 export interface Peer {
@@ -12,6 +13,8 @@ export interface Peer {
   readonly name: string;
   /** With an identity: the id of its root. */
   readonly root?: string;
+  /** In plaintext: it has connected in the mode open. */
+  readonly beforeReport?: boolean;
 }
 
 const chainMax = 8;
@@ -45,10 +48,13 @@ function identityOf(socket: TLSSocket, roots: readonly X509Certificate[]): Peer 
     next = next.issuerCertificate
   )
     chain.push(next);
-  const certificates = chain.map(({ raw }) => new X509Certificate(raw));
-  const id = certificates[0]?.ca ? undefined : spiffeIdIn(certificates[0]?.subjectAltName);
-  const root = rootOfChain(certificates, roots);
-  return id === undefined || root === undefined ? undefined : { proof: 'identity', name: id, root };
+  const [leaf, ...intermediates] = chain.map(({ raw }) => new X509Certificate(raw));
+  const id = leaf?.ca ? undefined : spiffeIdIn(leaf?.subjectAltName);
+  if (leaf === undefined || id === undefined) return undefined;
+  // A federated bundle also has the roots of partners, who must not issue our identities.
+  const entitled = roots.filter((root) => [undefined, trustDomainOf(id)].includes(domainOfRoot(root)));
+  const found = chainToRoot(leaf, intermediates, entitled);
+  return found && { proof: 'identity', name: id, root: rootIdOf(found.root) };
 }
 
 export function admits(rule: CallerRule | undefined, { name, proof }: Peer): boolean {
@@ -68,7 +74,8 @@ const problems = {
   no_certificate: `needs a client certificate; ${getIdentity}`,
   expired:
     'rejects the certificate, which has expired or is not valid yet; see `rollcall problems`, and compare the clocks',
-  untrusted: 'does not accept the certificate; it needs a trusted root, exactly one URI, and the usage clientAuth',
+  untrusted:
+    'does not accept the certificate; it needs a root of its trust domain, exactly one URI, and the usage clientAuth',
 } as const;
 
 /** It tells the caller nothing about the list, except that it is not on it. */

@@ -10,9 +10,9 @@ import { IdentityFiles } from '../../../src/client/identity/identity-files.ts';
 import type { CallerMode } from '../../../src/domain/security/caller-rule.ts';
 import { relayLimits } from '../../../src/identity/relay/limits.ts';
 import { Relay } from '../../../src/identity/relay/relay.ts';
-import type { Issued } from '../../../src/server/certificate-authority.ts';
+import { createCa, createIssuer, type Issued } from '../../../src/server/certificate-authority.ts';
 import { freePortRange } from '../../kit/processes/free-ports.ts';
-import { certificateOf, IdentityDirectory, idOf, newRoot } from '../../kit/support/client/identities.ts';
+import { certificateOf, IdentityDirectory, idOf, newRoot, rootOfDomain } from '../../kit/support/client/identities.ts';
 
 const request = 'GET / HTTP/1.1\r\nHost: pay\r\n\r\n';
 const waiting = { timeout: 30_000 };
@@ -25,7 +25,10 @@ beforeAll(async () => {
 
 const echo = (socket: Socket): void => void socket.pipe(socket);
 
-async function startRelay(mode: CallerMode, { protocol = 'http', serve = echo, relays = 1 } = {}) {
+async function startRelay(
+  mode: CallerMode,
+  { protocol = 'http', serve = echo, relays = 1, host = '127.0.0.1', isFromLoopback = false } = {},
+) {
   const clock = new SystemClock();
   const directory = new IdentityDirectory().write(pay, root);
   const files = new IdentityFiles({ paths: directory.paths, clock, warn: () => undefined });
@@ -40,13 +43,13 @@ async function startRelay(mode: CallerMode, { protocol = 'http', serve = echo, r
     obstacle: '',
     failure: undefined as string | undefined,
   };
-  const listen = async (host = '127.0.0.1'): Promise<Server> => {
+  const listen = async (address = '127.0.0.1'): Promise<Server> => {
     const server = createServer({ allowHalfOpen: true }, (socket) => {
       socket.on('error', () => undefined).on('data', (chunk) => (state.received += chunk.toString('latin1', 0, 100)));
       serve(socket);
     });
     onTestFinished(() => void server.close());
-    await once(server.listen(programPort, host), 'listening');
+    await once(server.listen(programPort, address), 'listening');
     return server;
   };
   const program = await listen();
@@ -55,16 +58,17 @@ async function startRelay(mode: CallerMode, { protocol = 'http', serve = echo, r
     service: 'pay',
     protocol,
     relays,
-    host: '127.0.0.1',
+    host,
     port,
     programPort,
+    isFromLoopback,
     rule: () => state.rule,
     identity: () => files.current,
     obstacle: () => state.obstacle,
     check: async () => state.failure,
     onCaller: ({ proof }, isRejected) => state.seen.push(`${proof}${isRejected ? ' rejected' : ''}`),
     onLimit: (what) => state.limits.push(what),
-    onExamined: (host) => ([state.exposed, state.examinations] = [host, state.examinations + 1]),
+    onExamined: (exposed) => ([state.exposed, state.examinations] = [exposed, state.examinations + 1]),
     warn: () => undefined,
   });
   const running = relay.run();
@@ -79,11 +83,11 @@ async function startRelay(mode: CallerMode, { protocol = 'http', serve = echo, r
     onTestFinished(() => void socket.destroy());
     return socket.on('error', () => undefined);
   };
-  const plain = (localAddress = '127.0.0.1'): Socket => held(connect({ host: '127.0.0.1', port, localAddress }));
+  const plain = (localAddress = '127.0.0.1'): Socket => held(connect({ host, port, localAddress }));
   const secure = (own: Issued | undefined, more: ConnectionOptions = {}): TLSSocket =>
     held(
       connectTls({
-        host: '127.0.0.1',
+        host,
         port,
         ca: root.certificate,
         checkServerIdentity: () => undefined,
@@ -101,6 +105,17 @@ async function exchange(socket: Socket, sent: string = request): Promise<string>
 }
 
 const closed = (socket: Socket): Promise<unknown> => new Promise((resolve) => socket.resume().once('close', resolve));
+
+/** What arrives, and then the code of the error or `end`. */
+function outcomeOf(socket: Socket): Promise<string> {
+  let received = '';
+  socket.on('data', (chunk) => (received += String(chunk)));
+  return new Promise((resolve) => {
+    socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(`${received} ${code}`));
+    // Node.js reports a reset that arrives together with data as an end.
+    socket.once('end', () => resolve(`${received} end`));
+  });
+}
 
 const strangers: readonly [reason: string, proof: string, own: () => Promise<Issued | undefined>][] = [
   ['not-listed', 'identity', () => certificateOf(root, 'spy')],
@@ -198,7 +213,74 @@ it('delivers a response to an upload that the program cuts off', async () => {
   const refuse = (socket: Socket): void =>
     void socket.once('data', () => socket.pause().write('too large', () => socket.destroy()));
   const { secure } = await startRelay('enforce', { serve: refuse });
-  for (let i = 0; i < 10; i++) expect(await text(secure(web).end(Buffer.alloc(4_000_000)))).toBe('too large');
+  for (let i = 0; i < 10; i++) expect(await outcomeOf(secure(web).end(Buffer.alloc(4_000_000)))).toMatch(/^too large /);
+});
+
+it.each(['plain', 'secure'] as const)("passes on the program's reset to a %s caller, after its data", async (kind) => {
+  const abort = (socket: Socket): void =>
+    void socket.once('data', () => socket.write('half', () => socket.resetAndDestroy()));
+  const rig = await startRelay('report', { serve: abort });
+  const socket = kind === 'plain' ? rig.plain() : rig.secure(web);
+  socket.write(request);
+  expect(await outcomeOf(socket)).toBe('half ECONNRESET');
+});
+
+it.each(['plain', 'secure'] as const)("passes on a %s caller's reset to the program, after its data", async (kind) => {
+  const outcomes: Promise<string>[] = [];
+  const rig = await startRelay('report', { serve: (socket) => void outcomes.push(outcomeOf(socket.pipe(socket))) });
+  const tcp = rig.plain();
+  const socket = kind === 'plain' ? tcp : rig.secure(web, { socket: tcp });
+  await exchange(socket, 'first ');
+  socket.write('half', () => tcp.resetAndDestroy());
+  expect(await outcomes.at(-1)).toBe('first half ECONNRESET');
+});
+
+it('resets both sides of a connection that the rule cuts off', async () => {
+  const outcomes: Promise<string>[] = [];
+  const serve = (socket: Socket): void => void outcomes.push(outcomeOf(socket.pipe(socket)));
+  const { relay, secure, state } = await startRelay('enforce', { serve });
+  const socket = secure(web);
+  await exchange(socket, 'half');
+  state.rule.callers = [];
+  relay.connections.review();
+  expect(await Promise.all([outcomeOf(socket), outcomes.at(-1)])).toEqual([' ECONNRESET', 'half ECONNRESET']);
+});
+
+it.runIf(process.platform === 'linux').each([
+  [false, '127.0.0.5'],
+  [true, '127.0.0.1'],
+])(
+  'connects from the address that the caller has reached, or if asked (%s) from loopback',
+  async (isFromLoopback, seen) => {
+    const serve = (socket: Socket): void => void socket.end(socket.remoteAddress ?? '');
+    const { plain, secure } = await startRelay('report', { serve, host: '127.0.0.5', isFromLoopback });
+    expect([await exchange(plain()), await exchange(secure(web))]).toEqual([seen, seen]);
+  },
+);
+
+it('trusts an intermediate CA in its roots, and not the siblings of that CA', async () => {
+  const top = await createCa('offline', Date.now(), 1);
+  const [issuer, sibling] = await Promise.all([createIssuer(top, 'a', Date.now()), createIssuer(top, 'b', Date.now())]);
+  const { directory, files, secure } = await startRelay('enforce');
+  directory.write(await certificateOf(issuer, 'pay'), issuer);
+  files.reload();
+  const callAs = async (authority: Issued): Promise<string> => {
+    const own = new IdentityDirectory().write(await certificateOf(authority, 'web'), issuer);
+    const theirs = new IdentityFiles({ paths: own.paths, clock: new SystemClock(), warn: () => undefined });
+    theirs.close();
+    return exchange(secure(undefined, { secureContext: theirs.current?.context }));
+  };
+  expect(await callAs(issuer)).toBe(request);
+  expect(await callAs(sibling)).toContain('Rollcall-Rejected: untrusted');
+});
+
+it('accepts only the identities of its own trust domain from a root that names one', async () => {
+  const [own, partner] = await Promise.all([rootOfDomain('rollcall'), rootOfDomain('partner.example')]);
+  const { directory, files, secure } = await startRelay('enforce');
+  directory.write(pay, root, own, partner);
+  files.reload();
+  expect(await exchange(secure(await certificateOf(own, 'web')))).toBe(request);
+  expect(await exchange(secure(await certificateOf(partner, 'web')))).toContain('Rollcall-Rejected: untrusted');
 });
 
 it('lets a server speak first, except to a caller without an identity under enforcement', async () => {
@@ -296,7 +378,7 @@ it.each([
   expect([1, 2].map(() => [...relay.connections.peers()].length)).toEqual([1, count]);
   state.rule.mode = 'enforce';
   relay.connections.review();
-  await once(socket, 'close');
+  await closed(socket);
   expect(state.seen.filter((each) => each.endsWith('rejected'))).toHaveLength(count);
 });
 

@@ -15,6 +15,27 @@ export function newRoot(name: string): Promise<Issued> {
   return createCa(name, Date.now() - 2 * yearMs);
 }
 
+/** A root that names its trust domain, like those of SPIRE. */
+export async function rootOfDomain(domain: string): Promise<Issued> {
+  // It needs the polyfill that the certificate authority has loaded.
+  const x509 = await import('@peculiar/x509');
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const keys = await crypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    name: `CN=${domain}`,
+    keys,
+    signingAlgorithm: algorithm,
+    notBefore: new Date(Date.now() - yearMs),
+    notAfter: new Date(Date.now() + yearMs),
+    extensions: [
+      new x509.BasicConstraintsExtension(true, undefined, true),
+      new x509.SubjectAlternativeNameExtension([{ type: 'url', value: `spiffe://${domain}` }]),
+    ],
+  });
+  const key = x509.PemConverter.encode(await crypto.subtle.exportKey('pkcs8', keys.privateKey), 'PRIVATE KEY');
+  return { certificate: `${certificate.toString('pem')}\n`, key };
+}
+
 /** Has no DNS name, like a certificate of SPIRE. */
 export function certificateOf(root: Issued, service: string, state: 'valid' | 'expired' = 'valid'): Promise<Issued> {
   const nowMs = Date.now() - (state === 'expired' ? yearMs : 0);

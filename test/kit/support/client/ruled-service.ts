@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
@@ -8,7 +8,6 @@ import type { Issued } from '../../../../src/server/certificate-authority.ts';
 import { methods } from '../../../../src/client/connection/methods.ts';
 import { type CallerMode, callerModes } from '../../../../src/domain/security/caller-rule.ts';
 import { spiffeIdIn } from '../../../../src/domain/security/spiffe-id.ts';
-import { splice } from '../../../../src/identity/relay/splice.ts';
 import { type Stream, until, v1 } from '../../doubles/fake-member.ts';
 import { idOf, nameOf } from './identities.ts';
 
@@ -94,7 +93,11 @@ export class TestRelay {
       relay.open.set(socket, caller);
       socket.on('error', () => undefined).on('data', () => relay.senders.add(caller));
       socket.on('close', () => relay.open.delete(socket));
-      splice(socket, { host: '127.0.0.1', port: target }).on('error', () => socket.destroy());
+      const program = connect({ host: '127.0.0.1', port: target, noDelay: true }).on('error', () => socket.destroy());
+      socket
+        .on('close', () => program.destroy())
+        .pipe(program)
+        .pipe(socket);
     };
     const files = { cert: own.certificate, key: own.key, ca: root.certificate };
     const secure = createTlsServer({ ...files, requestCert: true, ALPNProtocols: ['h2', 'http/1.1'] }, pass);
