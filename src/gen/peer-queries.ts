@@ -500,6 +500,7 @@ export interface Finding {
   readonly recurrences: number;
   readonly lastStartMs: number;
   readonly dependency: string;
+  readonly fullEvidence: string;
 }
 
 export function writeFinding(writer: WireWriter, message: Finding): void {
@@ -525,6 +526,7 @@ export function writeFinding(writer: WireWriter, message: Finding): void {
   writer.uint(20, message.recurrences);
   writer.uint(21, Math.ceil(message.lastStartMs));
   writer.string(22, message.dependency);
+  writer.string(23, message.fullEvidence);
 }
 
 export function readFinding(reader: WireReader): Finding {
@@ -550,6 +552,7 @@ export function readFinding(reader: WireReader): Finding {
   let $recurrences: Finding['recurrences'] = 0;
   let $lastStartMs: Finding['lastStartMs'] = 0;
   let $dependency: Finding['dependency'] = '';
+  let $fullEvidence: Finding['fullEvidence'] = '';
   while (reader.next()) {
     switch (reader.field) {
       case 1: $kind = reader.string(); break;
@@ -574,10 +577,11 @@ export function readFinding(reader: WireReader): Finding {
       case 20: $recurrences = reader.uint(); break;
       case 21: $lastStartMs = reader.uint(); break;
       case 22: $dependency = reader.string(); break;
+      case 23: $fullEvidence = reader.string(); break;
       default: reader.skip();
     }
   }
-  return { kind: $kind, severity: nameOfProblemSeverity($severity), member: $member, target: $target, instance: $instance, version: $version, host: $host, zone: $zone, name: $name, title: $title, evidence: $evidence, reporter: $reporter, suspectsHost: $suspectsHost, suspectsZone: $suspectsZone, suspectsVersion: $suspectsVersion, lost: $lost, usualUs: $usualUs, sinceMs: $sinceMs, endedMs: $endedMs, recurrences: $recurrences, lastStartMs: $lastStartMs, dependency: $dependency };
+  return { kind: $kind, severity: nameOfProblemSeverity($severity), member: $member, target: $target, instance: $instance, version: $version, host: $host, zone: $zone, name: $name, title: $title, evidence: $evidence, reporter: $reporter, suspectsHost: $suspectsHost, suspectsZone: $suspectsZone, suspectsVersion: $suspectsVersion, lost: $lost, usualUs: $usualUs, sinceMs: $sinceMs, endedMs: $endedMs, recurrences: $recurrences, lastStartMs: $lastStartMs, dependency: $dependency, fullEvidence: $fullEvidence };
 }
 
 export interface GuardedCallsRequest {
@@ -832,48 +836,68 @@ export function readSeenService(reader: WireReader, max: Readonly<Record<'seen',
 
 export interface RootUsesRequest {
   readonly roots: readonly string[];
+  readonly revision: number;
+  readonly addedRoots: readonly string[];
 }
 
 export function writeRootUsesRequest(writer: WireWriter, message: RootUsesRequest): void {
   for (const item of message.roots) writer.stringPresent(1, item);
+  writer.uint(2, message.revision);
+  for (const item of message.addedRoots) writer.stringPresent(3, item);
 }
 
-export function readRootUsesRequest(reader: WireReader, max: Readonly<Record<'roots', number>>): RootUsesRequest {
+export function readRootUsesRequest(reader: WireReader, max: Readonly<Record<'roots' | 'addedRoots', number>>): RootUsesRequest {
   const $roots: RootUsesRequest['roots'][number][] = [];
+  let $revision: RootUsesRequest['revision'] = 0;
+  const $addedRoots: RootUsesRequest['addedRoots'][number][] = [];
   while (reader.next()) {
     switch (reader.field) {
       case 1: if ($roots.push(reader.string()) > max.roots) throw new WireError('too many roots', reader.offset); break;
+      case 2: $revision = reader.uint(); break;
+      case 3: if ($addedRoots.push(reader.string()) > max.addedRoots) throw new WireError('too many addedRoots', reader.offset); break;
       default: reader.skip();
     }
   }
-  return { roots: $roots };
+  return { roots: $roots, revision: $revision, addedRoots: $addedRoots };
 }
 
 export interface RootUsesResponse {
   readonly uses: readonly RootUse[];
   readonly programs: number;
   readonly settled: boolean;
+  readonly otherRoots: readonly string[];
+  readonly behind: number;
+  readonly confirmed: number | undefined;
 }
 
 export function writeRootUsesResponse(writer: WireWriter, message: RootUsesResponse): void {
   for (const item of message.uses) { writeRootUse(writer.beginMessage(1), item); writer.endMessage(); }
   writer.uint(2, message.programs);
   writer.bool(3, message.settled);
+  for (const item of message.otherRoots) writer.stringPresent(4, item);
+  writer.uint(5, message.behind);
+  if (message.confirmed !== undefined) writer.uintPresent(6, message.confirmed);
 }
 
-export function readRootUsesResponse(reader: WireReader, max: Readonly<Record<'uses' | 'issuers' | 'lackingPrograms' | 'dependentPrograms', number>>): RootUsesResponse {
+export function readRootUsesResponse(reader: WireReader, max: Readonly<Record<'uses' | 'otherRoots' | 'issuers' | 'lackingPrograms' | 'dependentPrograms', number>>): RootUsesResponse {
   const $uses: RootUsesResponse['uses'][number][] = [];
   let $programs: RootUsesResponse['programs'] = 0;
   let $settled: RootUsesResponse['settled'] = false;
+  const $otherRoots: RootUsesResponse['otherRoots'][number][] = [];
+  let $behind: RootUsesResponse['behind'] = 0;
+  let $confirmed: RootUsesResponse['confirmed'];
   while (reader.next()) {
     switch (reader.field) {
       case 1: if ($uses.push(readRootUse(reader.message(), max)) > max.uses) throw new WireError('too many uses', reader.offset); break;
       case 2: $programs = reader.uint(); break;
       case 3: $settled = reader.bool(); break;
+      case 4: if ($otherRoots.push(reader.string()) > max.otherRoots) throw new WireError('too many otherRoots', reader.offset); break;
+      case 5: $behind = reader.uint(); break;
+      case 6: $confirmed = reader.uint(); break;
       default: reader.skip();
     }
   }
-  return { uses: $uses, programs: $programs, settled: $settled };
+  return { uses: $uses, programs: $programs, settled: $settled, otherRoots: $otherRoots, behind: $behind, confirmed: $confirmed };
 }
 
 export function readMapArrow(reader: WireReader, max: Readonly<Record<'versions', number>>): MapArrow {
@@ -995,16 +1019,18 @@ export function readSeenCaller(reader: WireReader): SeenCaller {
   let $name: SeenCaller['name'] = '';
   let $timeMs: SeenCaller['timeMs'] = 0;
   let $rejected: SeenCaller['rejected'] = false;
+  let $beforeReport: SeenCaller['beforeReport'] = false;
   while (reader.next()) {
     switch (reader.field) {
       case 1: $proof = reader.uint(); break;
       case 2: $name = reader.string(); break;
       case 3: $timeMs = reader.uint(); break;
       case 4: $rejected = reader.bool(); break;
+      case 5: $beforeReport = reader.bool(); break;
       default: reader.skip();
     }
   }
-  return { proof: nameOfProof($proof), name: $name, timeMs: $timeMs, rejected: $rejected };
+  return { proof: nameOfProof($proof), name: $name, timeMs: $timeMs, rejected: $rejected, beforeReport: $beforeReport };
 }
 
 export function readRootUse(reader: WireReader, max: Readonly<Record<'issuers' | 'lackingPrograms' | 'dependentPrograms', number>>): RootUse {

@@ -1163,12 +1163,13 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SeenCaller = {
     name: 'SeenCaller',
-    blank: () => ({ proof: 0, name: '', time_ms: 0, rejected: false }),
+    blank: () => ({ proof: 0, name: '', time_ms: 0, rejected: false, before_report: false }),
     fields: {
       proof: { number: 1, type: 'enum', names: Proof },
       name: { number: 2, type: 'string' },
       time_ms: { number: 3, type: 'uint64' },
       rejected: { number: 4, type: 'bool' },
+      before_report: { number: 5, type: 'bool' },
     },
   } as const;
   const CallerRule = {

@@ -942,6 +942,8 @@ export interface GetTrustResponse {
   readonly uses: readonly RootUse[];
   readonly programs: number;
   readonly silentMembers: readonly string[];
+  readonly behind: number;
+  readonly lostRelays: readonly string[];
 }
 
 export function writeGetTrustResponse(writer: WireWriter, message: GetTrustResponse): void {
@@ -951,6 +953,8 @@ export function writeGetTrustResponse(writer: WireWriter, message: GetTrustRespo
   for (const item of message.uses) { writeRootUse(writer.beginMessage(4), item); writer.endMessage(); }
   writer.uint(5, message.programs);
   for (const item of message.silentMembers) writer.stringPresent(6, item);
+  writer.uint(7, message.behind);
+  for (const item of message.lostRelays) writer.stringPresent(8, item);
 }
 
 export interface SetTrustResponse {
@@ -969,6 +973,8 @@ export interface GetCallersResponse {
   readonly exposed: readonly string[];
   readonly silentMembers: readonly string[];
   readonly behind: number;
+  readonly lostRelays: readonly string[];
+  readonly unrelayedEndpoints: readonly string[];
 }
 
 export function writeGetCallersResponse(writer: WireWriter, message: GetCallersResponse): void {
@@ -979,6 +985,8 @@ export function writeGetCallersResponse(writer: WireWriter, message: GetCallersR
   for (const item of message.exposed) writer.stringPresent(5, item);
   for (const item of message.silentMembers) writer.stringPresent(6, item);
   writer.uint(7, message.behind);
+  for (const item of message.lostRelays) writer.stringPresent(8, item);
+  for (const item of message.unrelayedEndpoints) writer.stringPresent(9, item);
 }
 
 export interface SetCallersResponse {
@@ -1915,6 +1923,7 @@ export interface SeenCaller {
   readonly name: string;
   readonly timeMs: number;
   readonly rejected: boolean;
+  readonly beforeReport: boolean;
 }
 
 export function writeSeenCaller(writer: WireWriter, message: SeenCaller): void {
@@ -1922,6 +1931,7 @@ export function writeSeenCaller(writer: WireWriter, message: SeenCaller): void {
   writer.string(2, message.name);
   writer.uint(3, Math.ceil(message.timeMs));
   writer.bool(4, message.rejected);
+  writer.bool(5, message.beforeReport);
 }
 
 export interface Applied {

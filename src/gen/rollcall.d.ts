@@ -17627,6 +17627,9 @@ export namespace rollcall {
             /** SeenCaller rejected. */
             rejected: boolean;
 
+            /** SeenCaller beforeReport. */
+            beforeReport: boolean;
+
             /**
              * Creates a new SeenCaller instance using the specified properties.
              * @param [properties] Properties to set
@@ -17670,6 +17673,9 @@ export namespace rollcall {
 
                 /** SeenCaller rejected */
                 rejected?: (boolean|null);
+
+                /** SeenCaller beforeReport */
+                beforeReport?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -18167,6 +18173,12 @@ export namespace rollcall {
             /** GetTrustResponse silentMembers. */
             silentMembers: string[];
 
+            /** GetTrustResponse behind. */
+            behind: number;
+
+            /** GetTrustResponse lostRelays. */
+            lostRelays: string[];
+
             /**
              * Creates a new GetTrustResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -18216,6 +18228,12 @@ export namespace rollcall {
 
                 /** GetTrustResponse silentMembers */
                 silentMembers?: (string[]|null);
+
+                /** GetTrustResponse behind */
+                behind?: (number|null);
+
+                /** GetTrustResponse lostRelays */
+                lostRelays?: (string[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -18585,6 +18603,12 @@ export namespace rollcall {
             /** GetCallersResponse behind. */
             behind: number;
 
+            /** GetCallersResponse lostRelays. */
+            lostRelays: string[];
+
+            /** GetCallersResponse unrelayedEndpoints. */
+            unrelayedEndpoints: string[];
+
             /**
              * Creates a new GetCallersResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -18637,6 +18661,12 @@ export namespace rollcall {
 
                 /** GetCallersResponse behind */
                 behind?: (number|null);
+
+                /** GetCallersResponse lostRelays */
+                lostRelays?: (string[]|null);
+
+                /** GetCallersResponse unrelayedEndpoints */
+                unrelayedEndpoints?: (string[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

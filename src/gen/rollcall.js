@@ -25074,6 +25074,7 @@ export const rollcall = $root.rollcall = (() => {
             SeenCaller.prototype.name = "";
             SeenCaller.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             SeenCaller.prototype.rejected = false;
+            SeenCaller.prototype.beforeReport = false;
 
             SeenCaller.create = function(properties) {
                 return new SeenCaller(properties);
@@ -25094,6 +25095,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(24).uint64(message.timeMs);
                 if (message.rejected != null && $Object.hasOwnProperty.call(message, "rejected") && message.rejected !== false)
                     writer.uint32(32).bool(message.rejected);
+                if (message.beforeReport != null && $Object.hasOwnProperty.call(message, "beforeReport") && message.beforeReport !== false)
+                    writer.uint32(40).bool(message.beforeReport);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -25161,6 +25164,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.rejected = value;
                             else
                                 delete message.rejected;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.beforeReport = value;
+                            else
+                                delete message.beforeReport;
                             continue;
                         }
                     }
@@ -25854,6 +25866,7 @@ export const rollcall = $root.rollcall = (() => {
             const GetTrustResponse = function (properties) {
                 this.uses = [];
                 this.silentMembers = [];
+                this.lostRelays = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -25866,6 +25879,8 @@ export const rollcall = $root.rollcall = (() => {
             GetTrustResponse.prototype.uses = $util.emptyArray;
             GetTrustResponse.prototype.programs = 0;
             GetTrustResponse.prototype.silentMembers = $util.emptyArray;
+            GetTrustResponse.prototype.behind = 0;
+            GetTrustResponse.prototype.lostRelays = $util.emptyArray;
 
             GetTrustResponse.create = function(properties) {
                 return new GetTrustResponse(properties);
@@ -25892,6 +25907,11 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.silentMembers != null && message.silentMembers.length)
                     for (let i = 0; i < message.silentMembers.length; ++i)
                         writer.uint32(50).string(message.silentMembers[i]);
+                if (message.behind != null && $Object.hasOwnProperty.call(message, "behind") && message.behind !== 0)
+                    writer.uint32(56).uint32(message.behind);
+                if (message.lostRelays != null && message.lostRelays.length)
+                    for (let i = 0; i < message.lostRelays.length; ++i)
+                        writer.uint32(66).string(message.lostRelays[i]);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -25969,6 +25989,23 @@ export const rollcall = $root.rollcall = (() => {
                             if (!(message.silentMembers && message.silentMembers.length))
                                 message.silentMembers = [];
                             message.silentMembers.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.behind = value;
+                            else
+                                delete message.behind;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.lostRelays && message.lostRelays.length))
+                                message.lostRelays = [];
+                            message.lostRelays.push(reader.stringVerify());
                             continue;
                         }
                     }
@@ -26460,6 +26497,8 @@ export const rollcall = $root.rollcall = (() => {
                 this.withoutRelay = [];
                 this.exposed = [];
                 this.silentMembers = [];
+                this.lostRelays = [];
+                this.unrelayedEndpoints = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -26473,6 +26512,8 @@ export const rollcall = $root.rollcall = (() => {
             GetCallersResponse.prototype.exposed = $util.emptyArray;
             GetCallersResponse.prototype.silentMembers = $util.emptyArray;
             GetCallersResponse.prototype.behind = 0;
+            GetCallersResponse.prototype.lostRelays = $util.emptyArray;
+            GetCallersResponse.prototype.unrelayedEndpoints = $util.emptyArray;
 
             GetCallersResponse.create = function(properties) {
                 return new GetCallersResponse(properties);
@@ -26504,6 +26545,12 @@ export const rollcall = $root.rollcall = (() => {
                         writer.uint32(50).string(message.silentMembers[i]);
                 if (message.behind != null && $Object.hasOwnProperty.call(message, "behind") && message.behind !== 0)
                     writer.uint32(56).uint32(message.behind);
+                if (message.lostRelays != null && message.lostRelays.length)
+                    for (let i = 0; i < message.lostRelays.length; ++i)
+                        writer.uint32(66).string(message.lostRelays[i]);
+                if (message.unrelayedEndpoints != null && message.unrelayedEndpoints.length)
+                    for (let i = 0; i < message.unrelayedEndpoints.length; ++i)
+                        writer.uint32(74).string(message.unrelayedEndpoints[i]);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -26590,6 +26637,22 @@ export const rollcall = $root.rollcall = (() => {
                                 message.behind = value;
                             else
                                 delete message.behind;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.lostRelays && message.lostRelays.length))
+                                message.lostRelays = [];
+                            message.lostRelays.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.unrelayedEndpoints && message.unrelayedEndpoints.length))
+                                message.unrelayedEndpoints = [];
+                            message.unrelayedEndpoints.push(reader.stringVerify());
                             continue;
                         }
                     }

@@ -63,6 +63,8 @@ export interface Comparison extends ObjectName<ObjectKind | 'enforcement'> {
   readonly role?: Role | undefined;
   /** Its service has a rule for callers, which makes this a matter for the service's administrators. */
   readonly needsAdmin?: boolean;
+  /** The change takes access away from callers, so relays must confirm it. */
+  readonly isWithdrawal?: boolean;
   readonly obstacle?: Obstacle | undefined;
   readonly phase: (typeof phases)[number];
   readonly operation: Operation;

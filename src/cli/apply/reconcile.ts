@@ -6,7 +6,9 @@ import type { Lock } from '../../client/locks/lock-types.ts';
 import { objectText } from '../../domain/applied.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
+import { untilConfirmed } from '../identity/guarded-change.ts';
 import { applyLimits } from '../registry/apply-limits.ts';
+import { mapConcurrently } from './batches.ts';
 import type { Declarations } from './declarations.ts';
 import { execute } from './execution.ts';
 import { Permissions } from './permissions.ts';
@@ -94,7 +96,8 @@ function isRestorePause({ message }: ClientError): boolean {
   return message.includes('the cluster was restored a moment ago');
 }
 
-async function applyPlan(job: Job, { io, output }: CliContext, first: Plan): Promise<void> {
+async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<void> {
+  const { io, output } = context;
   // A cancelled pipeline still reports its changes, and frees the lock for the next one.
   const signal = io.interrupted();
   const done = new Map<string, Step>();
@@ -117,9 +120,22 @@ async function applyPlan(job: Job, { io, output }: CliContext, first: Plan): Pro
   const steps = [...planned].flatMap(([name, step]) => done.get(name) ?? (isChange(step) ? [] : step));
   const pending = plan.steps.filter((step) => isChange(step) && !done.has(objectText(step))).length;
   await printReport(output, { steps, source: job.source, isDiff: false, pending, unpruned: plan.unpruned });
-  if (failure === undefined) return checkUnblocked(steps);
+  if (failure === undefined) {
+    await checkConfirmed(job, context, steps);
+    return checkUnblocked(steps);
+  }
   if (!(failure instanceof CliError)) throw failure;
   throw new CliError(failure.exitCode, `${failure.message}; a second run applies the rest`, failure.hint, failure);
+}
+
+async function checkConfirmed({ client }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
+  const withdrawals = steps.filter((step) => isChange(step) && step.isWithdrawal);
+  await mapConcurrently(withdrawals, async (step) => {
+    const name = { namespace: step.namespace, service: step.name };
+    const { error } = await untilConfirmed(context, {}, true, () => client.access.identities.callers(name));
+    if (error !== undefined)
+      throw new CliError(error.exitCode, `${objectText(step)}: ${error.message}`, error.hint, error);
+  });
 }
 
 function checkUnblocked(steps: readonly Step[]): void {

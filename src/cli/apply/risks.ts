@@ -34,7 +34,13 @@ export async function withRisks(
     const metadata = new Map([...instances, ...applied].map((each) => [each.id ?? '', each.metadata]));
     const ids = [...metadata.keys()].sort().map((id) => ({ id }));
     const relayed = relayedOf(ids, ({ id }, key) => metadata.get(id)?.[key]);
-    const surroundings = { ...read, ...relayed, hasTlsPolicy, nowMs: new SystemClock().wallMs() };
+    const surroundings = {
+      ...read,
+      ...relayed,
+      hasTlsPolicy,
+      clusterId: read.header.clusterId,
+      nowMs: new SystemClock().wallMs(),
+    };
     risks.set(callers, riskOf(read.rules[0]?.rule, callers.policy?.callers ?? undefined, surroundings));
   });
   return steps.map((step) => {

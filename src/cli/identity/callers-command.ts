@@ -1,15 +1,13 @@
 import { type Command, Option } from 'commander';
-import { counted } from '../../base/text/quantities.ts';
-import type { CallersRead, IdentityOrders } from '../../client/admin/identity-orders.ts';
-import { pause } from '../../client/connection/backoff.ts';
+import type { IdentityOrders } from '../../client/admin/identity-orders.ts';
 import { type CallerMode, callerModes, type CallerRule } from '../../domain/security/caller-rule.ts';
 import { callerText, type NamedService } from '../../domain/security/spiffe-id.ts';
-import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { checkGivenService } from '../registry/instance-options.ts';
 import { collecting, single } from '../values.ts';
 import { showCallers, showProposal, showRules } from './callers-text.ts';
-import { type ChangeFlags, changeOf, pollMs, untilSafe, withChangeOptions } from './guarded-change.ts';
+import { type ChangeFlags, changeOf, untilConfirmed, untilSafe, withChangeOptions } from './guarded-change.ts';
 
 const help = `
 Modes:
@@ -72,26 +70,22 @@ export function addCallersCommand(program: Command, io: CliIo): void {
       const name = { namespace: context.namespace, service: service ?? '' };
       await withRetryNotices(context, async (client) => {
         const orders = client.access.identities;
-        const read = isChange ? await change(orders, context, name, flags) : await orders.callers(name);
+        if (isChange) return change(orders, context, name, flags);
+        const read = await orders.callers(name);
         if (service === undefined) await showRules(context, read);
         else if (propose) await showProposal(client, context, name, read);
         else await showCallers(context, name, read);
-        if (!isChange || read.behind === 0) return;
-        const message = `the rule is set, but ${counted(read.behind, 'program')} of ${service} did not confirm it`;
-        throw new CliError(exitCodes.timeout, message, 'see `rollcall problems`; repeat the command to wait again', {
-          reason: 'NOT_ACKNOWLEDGED',
-        });
       });
     });
 }
 
-/** Resolves once the relays have the rule, or after the timeout. */
+/** Resolves once the relays have the rule. */
 async function change(
   orders: IdentityOrders,
   context: CliContext,
   name: NamedService,
   flags: CallersFlags,
-): Promise<CallersRead> {
+): Promise<void> {
   await untilSafe(context, flags, async () => {
     const [present] = (await orders.callers(name)).rules;
     await orders.setCallers(
@@ -100,13 +94,15 @@ async function change(
       changeOf(flags, present?.revision ?? 0),
     );
   });
-  const clock = clockOf(context);
-  const endMs = clock.monotonicMs() + Math.max(context.timeoutMs, flags.wait ?? 0);
-  for (;;) {
-    const read = await orders.callers(name);
-    if (read.behind === 0 || clock.monotonicMs() >= endMs) return read;
-    await pause(clock, pollMs, new AbortController().signal);
-  }
+  const isWithdrawal = flags.withdraw !== undefined || flags.mode === 'enforce';
+  const { error, read } = await untilConfirmed(context, flags, isWithdrawal, () => orders.callers(name));
+  await showCallers(context, name, read);
+  const mode = read.rules[0]?.rule.mode;
+  if (flags.withdraw !== undefined && mode !== 'enforce')
+    context.output.message(
+      `in the mode ${mode}, relays still admit every caller; the list applies from --mode enforce`,
+    );
+  if (error !== undefined) throw error;
 }
 
 function edited(
@@ -123,9 +119,12 @@ function edited(
   const namesIn = (lists: readonly string[] = []): string[] =>
     lists.flatMap((list) => list.split(',').map((each) => each.trim()));
   const listed = present?.callers ?? [];
-  const withdrawn = namesIn(flags.withdraw).map((caller) => {
+  const listedIdOf = (caller: string): string | undefined => {
     const given = caller.includes('/') ? caller : `${namespace}/${caller}`;
-    const id = listed.find((each) => each === given || (present !== undefined && callerText(each, present) === given));
+    return listed.find((each) => each === given || (present !== undefined && callerText(each, present) === given));
+  };
+  const withdrawn = namesIn(flags.withdraw).map((caller) => {
+    const id = listedIdOf(caller);
     if (id !== undefined) return id;
     throw new CliError(
       exitCodes.notFound,
@@ -134,5 +133,9 @@ function edited(
       { field: 'withdraw' },
     );
   });
-  return { mode, identity, callers: [...listed.filter((id) => !withdrawn.includes(id)), ...namesIn(flags.allow)] };
+  const allowed = namesIn(flags.allow);
+  const both = allowed.find((caller) => withdrawn.includes(listedIdOf(caller) ?? ''));
+  if (both !== undefined)
+    throw new CliError(exitCodes.usage, `${both} is both allowed and withdrawn`, 'name it once', { field: 'allow' });
+  return { mode, identity, callers: [...listed.filter((id) => !withdrawn.includes(id)), ...allowed] };
 }

@@ -92,8 +92,9 @@ export async function showProposal(
   const nowMs = clockOf(context).wallMs();
   for (const caller of unproven) {
     const runs = caller.services.length > 0 ? `, where ${caller.services.join(', ')} is registered,` : '';
+    const since = caller.beforeReport && rule.mode !== 'open' ? ' on a connection from before the mode report' : '';
     const what =
-      caller.proof === 'plaintext' ? 'plaintext' : `no valid certificate (${caller.proof.replace('_', ' ')})`;
+      caller.proof === 'plaintext' ? `plaintext${since}` : `no valid certificate (${caller.proof.replace('_', ' ')})`;
     output.message(`${caller.name}${runs} has used ${what}, last ${ago(caller, nowMs)}`);
   }
   if (plaintextCallers.length > 0)
@@ -140,9 +141,13 @@ function showJson({ output }: CliContext, { header, ...read }: CallersRead): Pro
   return output.json('rollcall.callers.v1', { ...read, ...header });
 }
 
-function noteGaps({ output }: CliContext, { exposed, silentMembers, withoutRelay }: CallersRead): void {
+function noteGaps({ output }: CliContext, read: CallersRead): void {
+  const { exposed, lostRelays, silentMembers, unrelayedEndpoints, withoutRelay } = read;
   if (withoutRelay.length > 0) output.message(`instances without a relay: ${withoutRelay.join(', ')}`);
   if (exposed.length > 0) output.message(`instances whose program also listens beyond loopback: ${exposed.join(', ')}`);
+  if (unrelayedEndpoints.length > 0)
+    output.message(`endpoints without a relay, which anybody can call: ${printable(unrelayedEndpoints.join(', '))}`);
+  if (lostRelays.length > 0) output.message(`expired instances that may have a former rule: ${lostRelays.join(', ')}`);
   for (const member of silentMembers)
     output.message(`member ${member} does not respond: the latest callers may be missing`);
 }

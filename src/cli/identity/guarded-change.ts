@@ -1,8 +1,11 @@
 // Members reject changes of roots and rules that would make calls fail.
 import { type Command, Option } from 'commander';
+import { counted } from '../../base/text/quantities.ts';
+import type { CallersRead } from '../../client/admin/identity-orders.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import { type CliContext, clockOf } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
 import { durationOption } from '../values.ts';
 
 export interface ChangeFlags {
@@ -11,7 +14,9 @@ export interface ChangeFlags {
   readonly reason?: string;
 }
 
-export const pollMs = 500;
+type Gaps = Pick<CallersRead, 'behind' | 'lostRelays'>;
+
+const pollMs = 500;
 /** Of a change that somebody else has overtaken. */
 const attemptsMax = 5;
 
@@ -27,6 +32,43 @@ export function changeOf(
   ifRevision: number,
 ): { ifRevision: number; reason: string; force: boolean } {
   return { ifRevision, reason, force: force === true };
+}
+
+/**
+ * Reads until all programs have confirmed a change, or the timeout has passed.
+ *
+ * @param isWithdrawal Whether the change takes access away, so that it also waits for relays that are cut off.
+ * @returns The last reading, and the error to throw after showing it.
+ */
+export async function untilConfirmed<Read extends Gaps>(
+  context: CliContext,
+  { wait = 0 }: ChangeFlags,
+  isWithdrawal: boolean,
+  reading: () => Promise<Read>,
+): Promise<{ readonly read: Read; readonly error: CliError | undefined }> {
+  const clock = clockOf(context);
+  const endMs = clock.monotonicMs() + Math.max(context.timeoutMs, wait);
+  for (;;) {
+    const read = await reading();
+    const error = unconfirmed(read.behind, isWithdrawal ? read.lostRelays : []);
+    if (error === undefined || clock.monotonicMs() >= endMs) return { read, error };
+    await pause(clock, pollMs, new AbortController().signal);
+  }
+}
+
+function unconfirmed(behind: number, lost: readonly string[]): CliError | undefined {
+  if (behind + lost.length === 0) return undefined;
+  const [why, hint] =
+    lost.length > 0
+      ? [
+          `these instances have lost contact with the members, and may still admit the former callers: ${lost.join(', ')}`,
+          'stop them, or restore their connection; a relay gets the change when it reconnects',
+        ]
+      : [
+          `${counted(behind, 'program')} did not confirm it`,
+          'see `rollcall problems`; programs get the change with their next report',
+        ];
+  return new CliError(exitCodes.timeout, `the change is stored, but ${why}`, hint, { reason: 'NOT_ACKNOWLEDGED' });
 }
 
 /** @param change Reads the present state, and changes it on that condition. */

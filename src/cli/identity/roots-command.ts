@@ -9,9 +9,14 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
 import { formatDuration, parseLongDuration } from '../values.ts';
-import { type ChangeFlags, changeOf, untilSafe, withChangeOptions } from './guarded-change.ts';
+import { type ChangeFlags, changeOf, untilConfirmed, untilSafe, withChangeOptions } from './guarded-change.ts';
 
 type Edited = Omit<Trust, 'clusterId'>;
+
+interface AddFlags extends ChangeFlags {
+  readonly domain?: string;
+  readonly replace?: true;
+}
 
 const examples = {
   list: 'rollcall roots list',
@@ -57,13 +62,14 @@ function addChanges(roots: Command, io: CliIo): void {
     'Makes services trust a root. The first one also signs; for a further one, continue with `rollcall roots use`.',
   )
     .option('--domain <name>', 'with the first root: the trust domain in all identities; default: rollcall')
-    .action(async (file: string, flags: ChangeFlags & { readonly domain?: string }, command: Command) => {
+    .option('--replace', 'trust only this root, as after restoring a backup from before a change of root')
+    .action(async (file: string, flags: AddFlags, command: Command) => {
       const context = contextOf(command, io);
       const root = rootIn(file, Buffer.from(await bytesOf(file, io, fileBytesMax, () => notRoot(file))).toString());
       await change(context, flags, ({ trust }) => ({
         lifetimeMs: trust?.lifetimeMs ?? 0,
         domain: flags.domain ?? trust?.domain ?? '',
-        roots: [...new Set([...(trust?.roots ?? []), root])],
+        roots: [...new Set([...(flags.replace ? [] : (trust?.roots ?? [])), root])],
       }));
     });
   subcommand(
@@ -148,16 +154,21 @@ function split(read: TrustRead, id: string): { trust: Trust; root: string; other
 }
 
 async function change(context: CliContext, flags: ChangeFlags, edit: (read: TrustRead) => Edited): Promise<void> {
-  const read = await withRetryNotices(context, async (client) => {
+  const { error, read } = await withRetryNotices(context, async (client) => {
     const orders: IdentityOrders = client.access.identities;
+    let isWithdrawal = false;
     await untilSafe(context, flags, async () => {
       const present = await orders.trust();
       const { domain, lifetimeMs, roots } = edit(present);
+      isWithdrawal ||= present.trust?.roots.some((root) => !roots.includes(root)) === true;
       await orders.setTrust({ roots, domain, lifetimeMs }, changeOf(flags, present.revision));
     });
-    return orders.trust();
+    // The guards of the next step wait for the other changes.
+    if (!isWithdrawal) return { read: await orders.trust(), error: undefined };
+    return untilConfirmed(context, flags, true, () => orders.trust());
   });
   await show(context, read);
+  if (error !== undefined) throw error;
 }
 
 async function show({ output }: CliContext, { programs, silentMembers, trust, uses }: TrustRead): Promise<void> {

@@ -13,6 +13,7 @@ const seenFields = {
   name: text('its SPIFFE ID, or its address without the proof `identity`'),
   timeMs: count('when its last connection was open, Unix milliseconds'),
   rejected: flag('a relay has rejected that connection'),
+  beforeReport: flag('that connection is in plaintext, and was opened in the mode open'),
 };
 
 const rule = part('caller-rule', {
@@ -40,6 +41,8 @@ export const identityDocuments = {
     withoutRelay: names('the first 100 instances that have no relay'),
     exposed: names('the first 100 instances whose program also listens beyond loopback'),
     behind: count('programs of the service that have not confirmed the rule'),
+    lostRelays: names('the first 100 expired instances whose relay may still run with a former rule'),
+    unrelayedEndpoints: names('the first 100 endpoints without a relay, on instances that have one'),
     silentMembers,
     ...responseFields,
   }),

@@ -16,6 +16,7 @@ import { type Output, tableLines } from '../output/output.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
 import { recentCalls, recentCallsLines } from './recent-calls.ts';
+import { rejectedCallerLines } from './rejected-caller.ts';
 import { counted } from '../../base/text/quantities.ts';
 
 const examples = `
@@ -44,15 +45,18 @@ export function addExplainCommand(program: Command, io: CliIo): void {
       const context = contextOf(explain, io);
       const { id } = flags;
       const request = { ...readOptions(context, flags), id };
-      const [explained, recent] = await withRetryNotices(context, (client) =>
+      const name = { namespace: context.namespace, service };
+      const [explained, recent, rejected] = await withRetryNotices(context, (client) =>
         Promise.all([
           client.explain(service, request),
-          recentCalls(client, { namespace: context.namespace, service }, id),
+          recentCalls(client, name, id),
+          context.output.format === 'json' ? [] : rejectedCallerLines(client, name),
         ]),
       );
       const isUnknown =
         id !== undefined && explained.instances.length + (explained.expiry?.instances.length ?? 0) === 0;
       await show(context, service, explained, recent, id !== undefined && explained.instances.length === 0);
+      if (rejected.length > 0) await context.output.lines(rejected);
       if (!explained.known) throw unknownService(context, service);
       if (isUnknown) {
         const hint = `see who removed it: \`rollcall history ${service} --id ${id}\``;

@@ -1,5 +1,31 @@
+import { SystemClock } from '../../base/system-clock.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import { callerText, type NamedService } from '../../domain/security/spiffe-id.ts';
+
+const recentMs = 60_000;
+const shownMax = 10;
+
 /** The header in which a relay says why it has rejected a caller. */
 export const rejectionHeader = 'rollcall-rejected';
+
+/** Who the service's relays have just rejected. Empty if the members are too old or too busy to say. */
+export async function rejectedCallerLines(client: RollcallClient, name: NamedService): Promise<string[]> {
+  const read = await client.access.identities.callers(name).catch((error: unknown) => {
+    if (!(error instanceof ClientError)) throw error;
+  });
+  const rule = read?.rules[0]?.rule;
+  if (read === undefined || rule?.mode !== 'enforce') return [];
+  const sinceMs = new SystemClock().wallMs() - recentMs;
+  const lines = read.seen
+    .filter((each) => each.rejected && each.timeMs > sinceMs && !rule.callers.includes(each.name))
+    .slice(0, shownMax)
+    .map(({ name: who, proof }) => {
+      const [caller, why] = proof === 'identity' ? [callerText(who, rule), 'not on the list'] : [undefined, proof];
+      return `  ${caller ?? who} (${why.replace('_', ' ')}): ${rejectionAdvice(proof, name, caller)}`;
+    });
+  return lines.length === 0 ? [] : ['', 'rejected by its relays in the last minute:', ...lines];
+}
 
 /**
  * The next step after a rejection.
@@ -8,7 +34,7 @@ export const rejectionHeader = 'rollcall-rejected';
  */
 export function rejectionAdvice(
   cause: string,
-  { namespace, service }: { readonly namespace: string; readonly service: string },
+  { namespace, service }: NamedService,
   caller: string | undefined,
 ): string {
   if (cause === 'expired') return 'renew the certificate in ROLLCALL_IDENTITY with `rollcall identity`';

@@ -29,6 +29,8 @@ export interface CallersRead {
   readonly exposed: readonly string[];
   readonly silentMembers: readonly string[];
   readonly behind: number;
+  readonly lostRelays: readonly string[];
+  readonly unrelayedEndpoints: readonly string[];
 }
 
 /** @internal */
@@ -38,6 +40,8 @@ export interface TrustRead {
   readonly uses: readonly RootUse[];
   readonly programs: number;
   readonly silentMembers: readonly string[];
+  readonly behind: number;
+  readonly lostRelays: readonly string[];
 }
 
 /** @internal */
@@ -104,13 +108,16 @@ export class IdentityOrders {
   }
 
   async trust(): Promise<TrustRead> {
-    const { programs, revision, silentMembers, trust, uses } = await this.#send('getTrust', {}, { write: false });
+    const response = await this.#send('getTrust', {}, { write: false });
+    const { behind, lostRelays, programs, revision, silentMembers, trust, uses } = response;
     return {
       trust: trust ? fieldsOf(v1.Trust, trust) : undefined,
       revision,
       uses: uses.map((use) => fieldsOf(v1.RootUse, use)),
       programs,
       silentMembers,
+      behind,
+      lostRelays,
     };
   }
 
@@ -121,7 +128,8 @@ export class IdentityOrders {
   /** @param name The service '' stands for all. */
   async callers({ namespace, service }: NamedService): Promise<CallersRead> {
     const response = await this.#send('getCallers', { namespace, service }, { write: false });
-    const { behind, exposed, header, rules, seen, silentMembers, withoutRelay } = response;
+    const { behind, exposed, header, lostRelays, rules, seen, silentMembers, unrelayedEndpoints, withoutRelay } =
+      response;
     return {
       header: fromHeader(header),
       rules: rules.map((each) => ({ ...fieldsOf(v1.ServiceRule, each), rule: fromRule(each.rule) })),
@@ -133,6 +141,8 @@ export class IdentityOrders {
       exposed,
       silentMembers,
       behind,
+      lostRelays,
+      unrelayedEndpoints,
     };
   }
 

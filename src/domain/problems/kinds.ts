@@ -228,8 +228,8 @@ const security = {
   ),
   'instances-unprotected': warning(
     10,
-    'A service in the mode report or enforce has an instance without a relay, or an enforced one listens beyond loopback.',
-    'start each instance with `rollcall run --relay`, and make its program listen on 127.0.0.1',
+    'A service in the mode report or enforce has an instance or endpoint without a relay, or an enforced one listens beyond loopback.',
+    'start each instance with `rollcall run --relay` for each endpoint, and make its program listen on 127.0.0.1',
   ),
   'rule-restored': warning(
     0,

@@ -44,13 +44,19 @@ const empty = {
   recurrences: 0,
   lastStartMs: 0,
   dependency: '',
+  fullEvidence: '',
 };
 
 export function finding(kind: ProblemKind, fields: Partial<Finding>): Finding {
   const short = (text: string = ''): string =>
     text.slice(0, problemLimits.textLengthMax).replace(/[\ud800-\udbff]$/, '');
   const { severity } = problemKinds[kind];
-  return { kind, severity, ...empty, ...fields, title: short(fields.title), evidence: short(fields.evidence) };
+  const texts = {
+    title: short(fields.title),
+    evidence: short(fields.evidence),
+    fullEvidence: short(fields.fullEvidence),
+  };
+  return { kind, severity, ...empty, ...fields, ...texts };
 }
 
 /** Equal for all sightings of one condition. */

@@ -6,6 +6,7 @@ import type { Replica } from '../../core/replica/types.ts';
 import { policiesOf, policyOf, policyTableName, trustName } from '../../core/state-machine/tables/policy-table.ts';
 import { identityLimits } from '../../domain/limits/identity-limits.ts';
 import { renewalMs } from '../../domain/security/certificate-age.ts';
+import { callerText } from '../../domain/security/spiffe-id.ts';
 import { serviceTarget } from '../api/allowed-commands.ts';
 import type { IdentityApi } from '../api/identity/identity-api.ts';
 import { someOf, relayedInstances } from '../api/identity/relayed-instances.ts';
@@ -57,12 +58,17 @@ export function* ownIdentityFindings(replica: Replica, identity: IdentityApi, no
     const names = unlisted
       .filter(({ proof }) => proof !== 'identity')
       .map(({ name, proof }) => `${name} (${proof.replace('_', ' ')})`);
-    // Every reader of the target gets this text, so it names no other service.
-    const services = unlisted.length - names.length;
-    if (services > 0) names.unshift(`${counted(services, 'service')} (not on the list)`);
-    return names.length === 0
-      ? []
-      : finding('callers-rejected', { target, title: `${shortName(target)} rejects callers`, evidence: someOf(names) });
+    if (unlisted.length === 0) return [];
+    const services = unlisted.filter(({ proof }) => proof === 'identity').map(({ name }) => callerText(name, rule));
+    const evidenceOf = (who: readonly string[]): string =>
+      someOf([...who.map((each) => `${shortName(each)} (not on the list)`), ...names]);
+    return finding('callers-rejected', {
+      target,
+      title: `${shortName(target)} rejects callers`,
+      // Every reader of the target gets this text, so it names no other service.
+      evidence: evidenceOf(services.length > 0 ? [counted(services.length, 'service')] : []),
+      fullEvidence: evidenceOf(services),
+    });
   });
   yield* mostImportant(rejections, servicesMax);
 }
@@ -80,9 +86,10 @@ export function* ruleFindings({ clusterId, state }: Replica, view: ServiceView):
       yield finding('rule-restored', { target, title, evidence: `its mode is ${policy.mode}, and ${evidence}` });
     }
     if (policy.mode === 'open') continue;
-    const { exposed, withoutRelay } = relayedInstances(view, name);
+    const { exposed, unrelayedEndpoints, withoutRelay } = relayedInstances(view, name);
     const parts = [
       ...(withoutRelay.length > 0 ? [`no relay, so calls with TLS fail: ${someOf(withoutRelay)}`] : []),
+      ...(unrelayedEndpoints.length > 0 ? [`endpoints without a relay: ${someOf(unrelayedEndpoints)}`] : []),
       ...(exposed.length > 0 && policy.mode === 'enforce' ? [`listening beyond loopback: ${someOf(exposed)}`] : []),
     ];
     if (parts.length === 0) continue;

@@ -11,6 +11,7 @@ import type { ProblemMonitor } from './monitor.ts';
 
 type View = Pick<ListProblemsResponse, 'lostHosts' | 'problems' | 'services'>;
 type Source = Pick<ProblemMonitor, 'gaps' | 'list'>;
+type Test = (each: Finding) => boolean;
 
 const cachedViewsMax = 16;
 
@@ -27,7 +28,7 @@ export class ProblemList implements ProblemsApi {
 
   /** For the metrics, which have only counts. */
   whole(): Pick<ListProblemsResponse, 'gaps' | 'problems'> {
-    return { gaps: this.#source.gaps, problems: this.#view(' ', () => true).problems };
+    return { gaps: this.#source.gaps, problems: this.#view('whole', () => true).problems };
   }
 
   list(target: string, caller: Caller): ListProblemsResponse {
@@ -42,6 +43,7 @@ export class ProblemList implements ProblemsApi {
     const view = this.#view(
       `${target} ${reader}`,
       (each) => (target === '' || each.target === target) && this.#sees(caller, each),
+      (each) => access.sees(caller, '*') || access.may(caller, 'admin', each.target),
     );
     const isTruncated = truncatedNamespaces.some((namespace) =>
       target === '' ? access.partsSeen(caller, `${namespace}/*`).length > 0 : target.startsWith(`${namespace}/`),
@@ -57,12 +59,14 @@ export class ProblemList implements ProblemsApi {
     };
   }
 
-  #view(key: string, includes: (each: Finding) => boolean): View {
+  #view(key: string, includes: Test, showsAll: Test = () => false): View {
     const { list } = this.#source;
     const views = this.#views.get(list) ?? new Map<string, View>();
     const cached = views.get(key);
     if (cached !== undefined) return cached;
-    const findings = list.findings.filter(includes);
+    const findings = list.findings
+      .filter(includes)
+      .map((each) => (each.fullEvidence !== '' && showsAll(each) ? { ...each, evidence: each.fullEvidence } : each));
     const view = { problems: problemsOf(findings), ...summaryOf(findings) };
     if (views.size < cachedViewsMax) this.#views.set(list, views.set(key, view));
     return view;

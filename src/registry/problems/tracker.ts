@@ -74,6 +74,7 @@ export function mostImportant(all: readonly Finding[], countMax: number): Findin
   const fits = ({
     dependency,
     evidence,
+    fullEvidence,
     host,
     instance,
     kind,
@@ -87,7 +88,7 @@ export function mostImportant(all: readonly Finding[], countMax: number): Findin
   }: Finding): boolean => {
     bytes +=
       overheadBytes +
-      Buffer.byteLength(dependency) +
+      Buffer.byteLength(dependency + fullEvidence) +
       Buffer.byteLength(evidence + host + instance + kind + member + name + reporter + target + title + version + zone);
     return bytes <= problemLimits.findingBytesMax;
   };

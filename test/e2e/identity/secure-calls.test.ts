@@ -1,6 +1,6 @@
 // One service goes through the steps of the guide, while a caller never stops calling it. The tests run in order.
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
@@ -167,9 +167,10 @@ it('rejects other callers, says why, and still passes the checks of the members'
   });
   await trace.says('rollcall callers pay --allow');
   await vi.waitFor(
-    async () => expect((await cluster.attempt('problems')).stdout).toMatch(/1 service \(not on the list\)/),
+    async () => expect((await cluster.attempt('problems')).stdout).toMatch(/spy \(not on the list\)/),
     waiting,
   );
+  expect(await cluster.admin('explain', 'pay')).toContain('spy (not on the list): if it may call, run');
   expect(await cluster.admin('map', 'pay')).toMatch(/spy +pay .* rejected/);
   const { instances: reports } = await web.explain('pay');
   expect(reports.flatMap(({ checks }) => checks.map(({ failure }) => failure))).toEqual([undefined, undefined]);
@@ -192,6 +193,10 @@ it('shows a mere reader no caller that it may not read, unless the rule lists it
     return ['web', 'spy'].filter((name) => command.stdout.includes(name));
   };
   expect(await shownWith('read=pay')).toEqual(['web']);
+  const listed = cluster.spawn(['problems', 'pay'], reader);
+  await listed.exitCode;
+  expect(listed.stdout).toContain('1 service (not on the list)');
+  expect(listed.stdout).not.toContain('spy');
   expect(await shownWith('read=pay', 'read=spy')).toEqual(['web', 'spy']);
   expect(await shownWith('read=pay', 'admin=pay')).toEqual(['web', 'spy']);
 });
@@ -220,11 +225,21 @@ it('names a failing check and an unprotected port, and takes an instance down wh
   const misled = cluster.spawn([...args, '--check', `http://127.0.0.1:${port}/`, ...command], own);
   expect([await misled.exitCode, misled.stderr]).toEqual([exitCodes.usage, expect.stringContaining('calls the relay')]);
 
-  const run = cluster.spawn([...args, '--health', 'http:/sick', ...command], own);
+  const more = [
+    '--endpoint',
+    'api=http://127.0.0.1:2',
+    '--endpoint',
+    'metrics=http://127.0.0.1:3',
+    '--relay',
+    'metrics=none',
+  ];
+  const run = cluster.spawn([...args, ...more, '--health', 'http:/sick', ...command], own);
   const explains = (text: string) =>
     vi.waitFor(async () => expect((await cluster.attempt('explain', 'tax')).stdout).toContain(text), waiting);
   await run.says(`no relay protects port ${spare},`);
   await run.says('/sick answers 500');
+  expect(run.stderr.match(/the endpoint \w+ has no relay/g)).toEqual(['the endpoint api has no relay']);
+  expect((await cluster.attempt('callers', 'tax')).stderr).toContain('which anybody can call: api\n');
   const inner = /127\.0\.0\.1:(\d+)\/sick/.exec(run.stderr)?.[1] ?? '';
   const second = cluster.spawn(
     [
@@ -257,6 +272,32 @@ it("needs both services' administrator for a rule with another service's identit
   expect(attempt.stderr).toContain('no right to admin default/pay');
   expect(await cluster.spawn(args.slice(0, 4), variables['spy'] ?? {}).exitCode).toBe(0);
   await cluster.admin('callers', 'till', '--remove');
+});
+
+it('names an expired instance whose relay may still admit a withdrawn caller', async () => {
+  await cluster.admin('callers', 'vat', '--mode', 'enforce', '--allow', 'web,spy');
+  const [port = 0] = await freePorts(1);
+  const endpoint = ['--endpoint', `main=http://127.0.0.1:${port}`, '--port-env', 'PORT', '--relay', '{port}'];
+  const args = ['run', 'vat', '--id', 'vat-1', '--ttl', '3s', '--identity', directoryOf('vat'), ...endpoint];
+  const run = cluster.spawn([...args, '--', process.execPath, '-e', program], await cluster.environmentOf('vat'));
+  await run.says('registered vat');
+  run.signal('SIGSTOP');
+  await vi.waitFor(
+    async () => expect((await cluster.attempt('callers', 'vat')).stderr).toContain('rule: vat-1'),
+    waiting,
+  );
+  const withdrawal = await cluster.attempt('callers', 'vat', '--withdraw', 'spy', '--timeout', '3s');
+  expect([withdrawal.exitCode, withdrawal.stderr]).toEqual([
+    exitCodes.timeout,
+    expect.stringContaining('callers: vat-1'),
+  ]);
+  const file = cluster.scratch.file('vat.yaml');
+  writeFileSync(file, 'policies: [{ service: vat, callers: { mode: enforce, allow: [] } }]');
+  expect((await cluster.attempt('apply', '-f', file, '--timeout', '3s')).stderr).toContain('callers: vat-1');
+  run.signal('SIGCONT');
+  await cluster.admin('callers', 'vat', '--mode', 'enforce');
+  await run.kill();
+  for (const step of [['--mode', 'open'], ['--remove']]) await cluster.admin('callers', 'vat', ...step, '--force');
 });
 
 it('keeps every call through ten renewals and two changes of root', { timeout: longMs }, async () => {
@@ -330,6 +371,25 @@ it('keeps rule and roots after a restore from before them, also for callers with
     'roots.pem',
     'rules.json',
   ]);
+
+  // The backup has only a root that was removed since.
+  const [, removed = ''] = /^(\w+) +signs/m.exec(await cluster.admin('roots')) ?? [];
+  expect((await cluster.attempt('roots', 'use', removed)).stderr).toContain(`they use ${root};`);
+  const newcomer = cluster.spawn(
+    ['identity', 'web', '--directory', directoryOf('new'), '--once'],
+    variables['web'] ?? {},
+  );
+  await newcomer.says('running programs do not trust it');
+  await cluster.admin(
+    'roots',
+    'add',
+    join(cluster.folder, `authority/services/${root}.crt`),
+    '--replace',
+    '--wait',
+    '1m',
+  );
+  await expectNoFailure();
+  expect(readFileSync(identityPathsIn(directoryOf('web')).roots, 'utf8')).toBe(roots);
 
   // An administrator's rule counts again.
   await stopCalls();

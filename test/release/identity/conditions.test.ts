@@ -178,7 +178,7 @@ it('takes rules and reports at their limits through every member', { timeout }, 
     await set(500);
     const seen = callers
       .slice(0, 500)
-      .map((each) => ({ proof: 'identity', name: each, timeMs: 0, rejected: false }) as const);
+      .map((each) => ({ proof: 'identity', name: each, timeMs: 0, rejected: false, beforeReport: false }) as const);
     const report = {
       program: 'p'.repeat(128),
       expiryTimeMs: Number.MAX_SAFE_INTEGER,

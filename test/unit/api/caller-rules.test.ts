@@ -16,6 +16,7 @@ const idOf = (service: string): string => `spiffe://a/ns/shop/sa/${service}`;
 const rule = (mode: CallerMode, ...callers: string[]) =>
   completedRule({ mode, callers, identity: '', clusterId: 'old' }, name, 'a');
 const calm: Surroundings = {
+  clusterId: 'old',
   identities: new Map(),
   silentMembers: [],
   seen: [],
@@ -25,8 +26,8 @@ const calm: Surroundings = {
   hasTlsPolicy: false,
   nowMs: 1_000_000,
 };
-const seen = (proof: SeenCaller['proof'], who: string, agoMs: number): Partial<Surroundings> => ({
-  seen: [{ proof, name: who, timeMs: calm.nowMs - agoMs, rejected: false }],
+const seen = (proof: SeenCaller['proof'], who: string, agoMs: number, more = {}): Partial<Surroundings> => ({
+  seen: [{ proof, name: who, timeMs: calm.nowMs - agoMs, rejected: false, beforeReport: false, ...more }],
 });
 
 it('completes the names of callers', () => {
@@ -44,6 +45,14 @@ it.each<[CallerMode, CallerMode, Partial<Surroundings>, RegExp | undefined]>([
   ['report', 'enforce', seen('identity', idOf('spy'), 60_000), /not on the list: shop\/spy/],
   ['report', 'enforce', seen('identity', idOf('web'), 0), undefined],
   ['enforce', 'enforce', seen('identity', idOf('spy'), 0), undefined],
+  ['report', 'enforce', seen('plaintext', '10.0.0.1', 0, { beforeReport: true }), /before the mode report.*restart/],
+  ['open', 'enforce', seen('plaintext', '10.0.0.1', 0, { beforeReport: true }), /give them one, in the mode report/],
+  ['enforce', 'enforce', { clusterId: 'new', ...seen('identity', idOf('mail'), 0) }, /not on the list: shop\/mail/],
+  ['enforce', 'enforce', { clusterId: 'new', ...seen('identity', idOf('spy'), 0, { rejected: true }) }, undefined],
+  ['enforce', 'enforce', { clusterId: 'new', ...seen('plaintext', '10.0.0.1', 0) }, /plaintext/],
+  ['enforce', 'enforce', { clusterId: 'new', behind: 1 }, /not all programs/],
+  ['report', 'report', { clusterId: 'new', withoutRelay: ['p1'] }, /no relay: p1/],
+  ['enforce', 'report', { clusterId: 'new', withoutRelay: ['p1'] }, undefined],
   ['open', 'report', { identities: new Map([['p1', 'spiffe://b/pay']]) }, /but p1 has spiffe:..b.pay/],
   ['open', 'report', { identities: new Map([['p1', idOf('pay')]]) }, undefined],
   ['report', 'enforce', { behind: 1 }, /not all programs/],
@@ -57,6 +66,11 @@ it.each<[CallerMode, CallerMode, Partial<Surroundings>, RegExp | undefined]>([
   expect(riskOf(rule(from), rule(to, 'web'), { ...calm, ...surroundings })).toEqual(
     risk && expect.stringMatching(risk),
   );
+});
+
+it('lets the confirmation of a restored rule withdraw a listed caller', () => {
+  const surroundings = { ...calm, clusterId: 'new', ...seen('identity', idOf('web'), 0) };
+  expect(riskOf(rule('enforce', 'web'), rule('enforce'), surroundings)).toBeUndefined();
 });
 
 it('removes a rule only without relays', () => {

@@ -23,7 +23,7 @@ function sightingsOfOne(): Sightings {
 
 it('a member still reports callers when the reserve of policies gives it more services than the limit', async () => {
   const sightings = sightingsOfOne();
-  const caller = { proof: 'plaintext', name: '10.0.0.1', timeMs: 0, rejected: false } as const;
+  const caller = { proof: 'plaintext', name: '10.0.0.1', timeMs: 0, rejected: false, beforeReport: false } as const;
   for (let i = 0; i <= apiLimits.policiesMax; i++) await sightings.note(`default/web-${i}`, [caller]);
   const { services, silentMembers } = await sightings.gather('');
   expect(silentMembers).toEqual([]);

@@ -6,10 +6,14 @@ import {
   policyTableLimits,
   trustName,
 } from '../../../src/core/state-machine/tables/policy-table.ts';
-import { encodeSeenCommand, seenCallersOf, seenLimits } from '../../../src/core/state-machine/tables/seen-table.ts';
+import {
+  encodeSeenCommand,
+  seenCallersOf,
+  seenLimits,
+  type StoredCaller,
+} from '../../../src/core/state-machine/tables/seen-table.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { identityLimits } from '../../../src/domain/limits/identity-limits.ts';
-import type { SeenCaller } from '../../../src/domain/security/relays.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
 
 const name = { namespace: 'n'.repeat(apiLimits.namespaceBytesMax), service: 's'.repeat(apiLimits.serviceBytesMax) };
@@ -57,7 +61,7 @@ it.each([
   [400, Math.floor(seenLimits.namesLengthMax / 400)],
 ])('keeps the latest callers within the limits, with ids of %i bytes', (length, identities) => {
   const { addressesMax, identitiesMax } = seenLimits;
-  const reportAt = (timeMs: number): SeenCaller[] =>
+  const reportAt = (timeMs: number): StoredCaller[] =>
     Array.from({ length: identitiesMax + addressesMax }, (_, i) =>
       i < identitiesMax
         ? { proof: 'identity', name: idOf(1_000 * timeMs + i, length), timeMs, rejected: false }

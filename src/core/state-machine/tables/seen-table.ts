@@ -8,16 +8,18 @@ export const seenTableName = 'seen';
 /** Part of the format. For one service; `namesLengthMax` applies to identities. */
 export const seenLimits = { identitiesMax: 500, addressesMax: 200, namesLengthMax: 64 * 1024 } as const;
 
+export type StoredCaller = Omit<SeenCaller, 'beforeReport'>;
+
 export interface SeenCommand {
   /** `namespace/service`. */
   readonly target: string;
   /** Empty: forgets the service. */
-  readonly callers: readonly SeenCaller[];
+  readonly callers: readonly StoredCaller[];
 }
 
 const scope = 'service';
 const callersShape = listOf(
-  fields<SeenCaller>({ proof: word(proofs, 'proof'), name: text, timeMs: varint, rejected: flag }),
+  fields<StoredCaller>({ proof: word(proofs, 'proof'), name: text, timeMs: varint, rejected: flag }),
   seenLimits.identitiesMax + seenLimits.addressesMax,
 );
 const commandShape = fields<SeenCommand>({ target: text, callers: callersShape });
@@ -42,13 +44,13 @@ export function encodeSeenCommand(command: SeenCommand): Uint8Array {
   return encoded(commandShape, command);
 }
 
-export function seenCallersOf(table: TableReader, target: string): readonly SeenCaller[] {
+export function seenCallersOf(table: TableReader, target: string): readonly StoredCaller[] {
   const record = table.get(scope, target);
   return record ? decodeStrictly('seen callers', record.value, (reader) => callersShape.read(reader)) : [];
 }
 
 /** The last sighting of each caller within the limits, the most recent first. Addresses displace no identity. */
-export function mergedCallers(sightings: readonly SeenCaller[]): SeenCaller[] {
+export function mergedCallers<Caller extends StoredCaller>(sightings: readonly Caller[]): Caller[] {
   const keys = new Set<string>();
   let [identities, addresses, length] = [0, 0, 0];
   return sightings

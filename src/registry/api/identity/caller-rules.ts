@@ -36,7 +36,9 @@ export function completedRule(given: GivenRule, name: ServiceName, clusterDomain
   };
 }
 
-export interface Surroundings extends Relayed {
+export interface Surroundings extends Omit<Relayed, 'unrelayedEndpoints'> {
+  /** Of this cluster. */
+  readonly clusterId: string;
   readonly seen: readonly SeenCaller[];
   /** Relays that have not confirmed the present rule. */
   readonly behind: number;
@@ -52,7 +54,7 @@ export function riskOf(
   next: CallerRule | undefined,
   surroundings: Surroundings,
 ): string | undefined {
-  const { behind, exposed, identities, nowMs, seen, silentMembers, withoutRelay } = surroundings;
+  const { behind, clusterId, exposed, identities, silentMembers, withoutRelay } = surroundings;
   if (next === undefined) {
     if (identities.size === 0) return undefined;
     return `the relays of these instances would accept nobody: ${someOf([...identities.keys()])}; start them without \`--relay\``;
@@ -70,7 +72,9 @@ export function riskOf(
   if (former !== 'open' && present?.identity !== next.identity) {
     return 'callers would reject the instances until these have the new identity; set the mode open first';
   }
-  if (strengthOf(next.mode) <= strengthOf(former)) return undefined;
+  // Relays ignore a restored rule until this change confirms it, so the mode may be new to them.
+  const isConfirmation = present?.clusterId !== clusterId && next.mode === former;
+  if (strengthOf(next.mode) <= strengthOf(former) && !isConfirmation) return undefined;
   if (withoutRelay.length > 0) {
     return `these instances have no relay: ${someOf(withoutRelay)}; start them with \`rollcall run --relay\``;
   }
@@ -82,16 +86,29 @@ export function riskOf(
   if (exposed.length > 0) {
     return `the programs of these instances also listen beyond loopback: ${someOf(exposed)}; make them listen on 127.0.0.1`;
   }
-  const unproven = seen.filter(({ proof, timeMs }) => proof !== 'identity' && nowMs - timeMs < quietMs.address);
+  const reportsLack = behind + silentMembers.length > 0;
+  return callersRiskOf(present, next, surroundings) ?? (reportsLack ? missingReportsText(silentMembers) : undefined);
+}
+
+/** Which of the callers that relays have recently admitted the enforced rule would reject. */
+function callersRiskOf(
+  present: CallerRule | undefined,
+  next: CallerRule,
+  { nowMs, seen }: Surroundings,
+): string | undefined {
+  const recent = seen.filter(
+    ({ proof, rejected, timeMs }) => !rejected && nowMs - timeMs < quietMs[proof === 'identity' ? proof : 'address'],
+  );
+  const unproven = recent.filter(({ proof }) => proof !== 'identity');
   if (unproven.length > 0) {
     const names = someOf(unproven.map(({ name, proof }) => `${name} (${proof.replace('_', ' ')})`));
-    return `these callers had no valid identity in the last 30 seconds: ${names}; give them one, in the mode report`;
+    return present?.mode === 'report' && unproven.every(({ beforeReport }) => beforeReport)
+      ? `these callers used a connection from before the mode report in the last 30 seconds: ${names}; if it stays open, restart them or the instances`
+      : `these callers had no valid identity in the last 30 seconds: ${names}; give them one, in the mode report`;
   }
-  const unlisted = seen.filter(
-    ({ name, proof, timeMs }) =>
-      proof === 'identity' && nowMs - timeMs < quietMs.identity && !next.callers.includes(name),
-  );
-  if (unlisted.length === 0) return behind + silentMembers.length > 0 ? missingReportsText(silentMembers) : undefined;
+  const withdrawn = present?.mode === 'enforce' ? present.callers : [];
+  const unlisted = recent.filter(({ name }) => !next.callers.includes(name) && !withdrawn.includes(name));
+  if (unlisted.length === 0) return undefined;
   return `these callers are not on the list: ${someOf(unlisted.map(({ name }) => callerText(name, next)))}; allow them`;
 }
 

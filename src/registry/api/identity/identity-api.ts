@@ -42,9 +42,10 @@ import type {
   SyncRequest,
 } from './identity-types.ts';
 import { Issuing } from './issuing.ts';
+import { lostRelays } from './lost-relays.ts';
 import { Programs } from './programs.ts';
 import { relayedInstances } from './relayed-instances.ts';
-import { trustRiskOf } from './root-changes.ts';
+import { rootsAtStake, trustRiskOf } from './root-changes.ts';
 import { Sightings } from './sightings.ts';
 
 export interface IdentityApiOptions extends IdentityParts {
@@ -63,6 +64,8 @@ interface PolicyWrite extends ServiceName {
   readonly caller: Caller;
 }
 
+const { instancesListedMax } = identityLimits;
+const noGaps = { behind: 0, lostRelays: [], silentMembers: [] };
 const noRule: CallersPolicy = {
   kind: 'callers',
   mode: 'open',
@@ -88,9 +91,10 @@ export class IdentityApi {
   }
 
   issue(request: IssueRequest, caller: Caller): Promise<wire.IssueIdentityResponse> {
-    return this.#run('read', 'IssueIdentity', request, caller, async () => ({
-      chain: await this.issuing.issue(request, caller),
-    }));
+    return this.#run('read', 'IssueIdentity', request, caller, async () => {
+      await this.#checkRestoredRoot();
+      return { chain: await this.issuing.issue(request, caller) };
+    });
   }
 
   async sync(request: SyncRequest, caller: Caller): Promise<wire.SyncIdentityResponse> {
@@ -105,22 +109,28 @@ export class IdentityApi {
 
   getTrust(caller: Caller): Promise<wire.GetTrustResponse> {
     return this.#run('read', 'GetTrust', trustName, caller, async () => {
-      const { access, replica } = this.#options;
+      const { access, clock, replica, view } = this.#options;
       const header = readHeader(replica, 'linearizable');
-      if (!this.#isAvailable)
-        return { header, trust: undefined, revision: 0, uses: [], programs: 0, silentMembers: [] };
-      const record = policyOf(this.#table, 'trust', trustName);
-      const { programs, silentMembers, uses } = await this.programs.rootUses(record?.policy.roots ?? []);
-      const visible = (names: readonly string[]): string[] =>
-        names
-          .filter((name) => access.sees(caller, name.split('/', 2).join('/')))
-          .slice(0, identityLimits.programsListedMax);
+      if (!this.#isAvailable) return { header, trust: undefined, revision: 0, uses: [], programs: 0, ...noGaps };
+      const { policy: trust, revision = 0, timeMs = 0 } = policyOf(this.#table, 'trust', trustName) ?? {};
+      const { behind, confirmed, programs, silentMembers, uses } = await this.programs.rootUses(
+        trust?.roots ?? [],
+        revision,
+      );
+      const visible = (names: readonly string[], max: number = identityLimits.programsListedMax): string[] =>
+        names.filter((name) => access.sees(caller, name.split('/', 2).join('/'))).slice(0, max);
+      const services = [...policiesOf(this.#table, 'callers')];
+      const relays = services.reduce((sum, name) => sum + relayedInstances(view, name).identities.size, 0);
+      const lost = services.flatMap((name) =>
+        lostRelays(replica.state, name, timeMs, clock.wallMs()).map((id) => `${serviceTarget(name)}/${id}`),
+      );
       const shown = uses.map((use) => ({
         ...use,
         lackingPrograms: visible(use.lackingPrograms),
         dependentPrograms: visible(use.dependentPrograms),
       }));
-      return { header, trust: record?.policy, revision: record?.revision ?? 0, uses: shown, programs, silentMembers };
+      const gaps = { behind: Math.max(behind, relays - confirmed), lostRelays: visible(lost, instancesListedMax) };
+      return { header, trust, revision, uses: shown, programs, silentMembers, ...gaps };
     });
   }
 
@@ -139,7 +149,7 @@ export class IdentityApi {
         );
       }
       if (!request.force) {
-        const uses = await this.programs.rootUses(present?.policy.roots ?? []);
+        const uses = await this.programs.rootUses(rootsAtStake(present?.policy, policy));
         rejectRisk(trustRiskOf(present?.policy, policy, uses, clock.wallMs()));
       }
       const write = { method: 'SetTrust', ...trustName, policy, revision, reason: request.reason, caller } as const;
@@ -149,7 +159,7 @@ export class IdentityApi {
 
   getCallers(name: ServiceName, caller: Caller): Promise<wire.GetCallersResponse> {
     return this.#run('read', 'GetCallers', name, caller, async () => {
-      const { access, replica, view } = this.#options;
+      const { access, clock, replica, view } = this.#options;
       const header = readHeader(replica, 'linearizable');
       if (name.service === '' || !this.#isAvailable) {
         const rules = Array.from(policiesOf(this.#table, 'callers'), ({ policy, ...record }) => ({
@@ -157,17 +167,19 @@ export class IdentityApi {
           rule: { ...policy, callers: [] },
         }));
         const visible = rules.filter((record) => access.sees(caller, serviceTarget(record)));
-        return { header, rules: visible, seen: [], withoutRelay: [], exposed: [], silentMembers: [], behind: 0 };
+        return { header, rules: visible, seen: [], withoutRelay: [], exposed: [], unrelayedEndpoints: [], ...noGaps };
       }
       const record = policyOf(this.#table, 'callers', name);
-      const { exposed, identities, withoutRelay } = relayedInstances(view, name);
+      const { exposed, identities, unrelayedEndpoints, withoutRelay } = relayedInstances(view, name);
       const { services, ...rest } = await this.sightings.gather(serviceTarget(name), record?.revision, identities.size);
       return {
         header,
         rules: record === undefined ? [] : [{ ...record, rule: record.policy }],
         seen: record === undefined ? [] : this.#shown(services.get(serviceTarget(name)) ?? [], record, caller),
-        withoutRelay: withoutRelay.slice(0, identityLimits.instancesListedMax),
-        exposed: exposed.slice(0, identityLimits.instancesListedMax),
+        withoutRelay: withoutRelay.slice(0, instancesListedMax),
+        exposed: exposed.slice(0, instancesListedMax),
+        unrelayedEndpoints: unrelayedEndpoints.slice(0, instancesListedMax),
+        lostRelays: lostRelays(replica.state, name, record?.timeMs ?? 0, clock.wallMs()).slice(0, instancesListedMax),
         ...rest,
       };
     });
@@ -193,7 +205,14 @@ export class IdentityApi {
         const instances = relayedInstances(view, request);
         const { services, ...rest } = await this.sightings.gather(target, revision, instances.identities.size);
         const [seen, hasTlsPolicy] = [services.get(target) ?? [], policyOf(this.#table, 'tls', request) !== undefined];
-        const surroundings = { ...instances, ...rest, seen, hasTlsPolicy, nowMs: clock.wallMs() };
+        const surroundings = {
+          ...instances,
+          ...rest,
+          seen,
+          hasTlsPolicy,
+          clusterId: replica.clusterId,
+          nowMs: clock.wallMs(),
+        };
         rejectRisk(riskOf(present?.policy, rule, surroundings));
       }
       const write = {
@@ -235,6 +254,16 @@ export class IdentityApi {
 
   get #domain(): string {
     return policyOf(this.#table, 'trust', trustName)?.policy.domain ?? defaultTrustDomain;
+  }
+
+  /** A backup may have a root that was removed after a leak. A new program would trust it, and reach nobody. */
+  async #checkRestoredRoot(): Promise<void> {
+    const trust = policyOf(this.#table, 'trust', trustName)?.policy;
+    if (trust === undefined || trust.clusterId === this.#options.replica.clusterId) return;
+    const [use] = (await this.programs.rootUses(trust.roots)).uses;
+    if (use === undefined || use.lacking === 0 || use.dependent > 0) return;
+    const why = `the root ${use.id} comes from before a restore, and running programs do not trust it`;
+    throw new RollcallError('NOT_ISSUING', `${why}; an administrator sets the current one with \`rollcall roots\``);
   }
 
   /** Those who decide or enforce the rule need all callers. Others get no name that they could not read elsewhere. */

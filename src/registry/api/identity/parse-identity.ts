@@ -125,13 +125,13 @@ function ruleOf(field: string, { unknownFields, values }: NonNullable<Synced['ke
 }
 
 function seenCallerOf({ values }: Synced['callers'][number], i: number): SeenCaller {
-  const { name, rejected, time_ms: timeMs } = values;
+  const { before_report: beforeReport, name, rejected, time_ms: timeMs } = values;
   const proof = proofs[values.proof - 1];
   if (proof === undefined) throw invalidField(`callers[${i}].proof`, 'is required');
   if (proof === 'identity') checkSpiffeId(`callers[${i}].name`, name);
   else if (name.length > addressBytesMax || isIP(name) === 0)
     throw invalidField(`callers[${i}].name`, 'must be an IP address');
-  return { proof, name, timeMs, rejected };
+  return { proof, name, timeMs, rejected, beforeReport };
 }
 
 function checkSpiffeId(field: string, id: string): void {

@@ -6,15 +6,18 @@ import { type Holding, quotaKeyOf, type Quotas, type SharedQuota } from '../../.
 import { rootIdOf } from '../../../domain/security/chains.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RootUse } from '../../../gen/responses.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
 import type { Caller } from '../types.ts';
 import type { IdentityParts, IssuerOf, SyncRequest } from './identity-types.ts';
+import { relayedInstances } from './relayed-instances.ts';
 
 /** The last report of a program with an identity. */
 export interface Program extends Pick<SyncRequest, 'expiresMs' | 'failure' | 'program' | 'roots' | 'usedRoots'> {
   /** `namespace/service`. */
   readonly target: string;
+  readonly name: ServiceName;
   /** The revision of its last response, and of the one before, which it has therefore applied. */
   readonly sentRevision: number;
   readonly confirmedRevision: number;
@@ -29,13 +32,25 @@ export interface RootUses {
   /** No member has started so recently that it may lack reports. */
   readonly isSettled: boolean;
   readonly silentMembers: readonly string[];
+  /** The ids of some further roots that programs depend on. */
+  readonly otherRoots: readonly string[];
+}
+
+/** Of a revision. */
+interface Confirmations {
+  /** Programs that report, and lack it. */
+  readonly behind: number;
+  /** Registered relays that have it. */
+  readonly confirmed: number;
 }
 
 const { programsListedMax } = identityLimits;
 const { rootsMax } = policyTableLimits;
 const max = {
   roots: rootsMax,
-  uses: rootsMax,
+  addedRoots: rootsMax,
+  otherRoots: rootsMax,
+  uses: 2 * rootsMax,
   issuers: 1,
   lackingPrograms: programsListedMax,
   dependentPrograms: programsListedMax,
@@ -68,12 +83,16 @@ export class Programs {
     const startMs = parts.clock.monotonicMs();
     parts.replica.onQuery('root-uses', async (_from, bytes) => {
       const all = this.all();
-      const uses = messages.query.decode(bytes).roots.map((root) => ({
+      const { addedRoots, revision, roots } = messages.query.decode(bytes);
+      const uses = [...roots, ...addedRoots].map((root) => ({
         ...useOf(root, all),
         issuers: typeof issuerOf(root) === 'string' ? [] : [parts.replica.memberId],
       }));
+      const used = new Set(all.flatMap(({ usedRoots }) => usedRoots));
       return messages.response.encode({
         uses,
+        otherRoots: [...used].filter((root) => !uses.some(({ id }) => id === root)).slice(0, rootsMax),
+        ...this.confirmations(all, revision),
         programs: all.length,
         settled: parts.clock.monotonicMs() - startMs >= settledMs,
       });
@@ -90,6 +109,15 @@ export class Programs {
     return [...this.#byKey.values()].filter(({ untilMs }) => untilMs > nowMs);
   }
 
+  confirmations(programs: readonly Program[], revision: number): Confirmations {
+    const current = programs.filter(({ confirmedRevision }) => confirmedRevision >= revision);
+    // Another program of the service, such as a job, must not stand in for a silent relay.
+    const relays = current.filter(({ name, program }) =>
+      relayedInstances(this.#parts.view, name).identities.has(program),
+    );
+    return { behind: programs.length - current.length, confirmed: relays.length };
+  }
+
   note(request: SyncRequest, caller: Caller): void {
     this.#forgetStopped();
     const key = keyOf(request, caller);
@@ -104,6 +132,7 @@ export class Programs {
     };
     this.#store(key, {
       target: serviceTarget(request),
+      name: { namespace: request.namespace, service: request.service },
       program,
       expiresMs,
       failure,
@@ -122,8 +151,9 @@ export class Programs {
   }
 
   /** Of the whole cluster. @param roots PEM. */
-  async rootUses(roots: readonly string[]): Promise<RootUses> {
-    const responses = await requestAll(this.#parts.replica, 'root-uses', messages, { roots });
+  async rootUses(roots: readonly string[], revision: number = 0): Promise<Confirmations & RootUses> {
+    const query = { roots: roots.slice(0, rootsMax), addedRoots: roots.slice(rootsMax), revision };
+    const responses = await requestAll(this.#parts.replica, 'root-uses', messages, query);
     const given = responses.flatMap(({ response }) => response ?? []);
     const sum = (counts: readonly number[]): number => counts.reduce((all, count) => all + count, 0);
     const uses = roots.map((root, i) => {
@@ -142,6 +172,9 @@ export class Programs {
       uses,
       programs: sum(given.map(({ programs }) => programs)),
       silentMembers,
+      otherRoots: [...new Set(given.flatMap(({ otherRoots }) => otherRoots))],
+      behind: sum(given.map(({ behind }) => behind)),
+      confirmed: sum(given.map(({ confirmed = Infinity }) => confirmed)),
       isSettled: given.every(({ settled }) => settled),
     };
   }

@@ -1,7 +1,7 @@
 import { matchAll } from '../../../core/filter/compile-filter.ts';
 import { stringIn } from '../../../core/state-machine/codecs/host-of.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { relayIdentityKey, relayKey, type RelayState } from '../../../domain/security/relays.ts';
+import { relayIdentityKey, relayKey, type RelayState, unrelayedKey } from '../../../domain/security/relays.ts';
 import type { Candidate } from '../traffic/candidate.ts';
 import type { ServiceView } from '../traffic/service-view.ts';
 
@@ -11,6 +11,8 @@ export interface Relayed {
   /** The ids of instances that a rule does not protect. */
   readonly withoutRelay: readonly string[];
   readonly exposed: readonly string[];
+  /** The names of endpoints without a relay, on instances that have one. */
+  readonly unrelayedEndpoints: readonly string[];
 }
 
 const found = new WeakMap<readonly Candidate[], Relayed>();
@@ -34,13 +36,15 @@ export function relayedOf<Instance extends { readonly id: string }>(
   valueOf: (instance: Instance, key: string) => string | undefined,
 ): Relayed {
   const relayed = { identities: new Map<string, string>(), withoutRelay: [] as string[], exposed: [] as string[] };
+  const unrelayed = new Set<string>();
   for (const instance of instances) {
+    for (const name of valueOf(instance, unrelayedKey)?.split(' ') ?? []) unrelayed.add(name);
     const [{ id }, state] = [instance, valueOf(instance, relayKey)];
     if (state === undefined) relayed.withoutRelay.push(id);
     else relayed.identities.set(id, valueOf(instance, relayIdentityKey) ?? '');
     if (state !== undefined && state !== ('loopback' satisfies RelayState)) relayed.exposed.push(id);
   }
-  return relayed;
+  return { unrelayedEndpoints: [...unrelayed], ...relayed };
 }
 
 /** The first few names for a message. @param count Of all, if `names` has only some. */

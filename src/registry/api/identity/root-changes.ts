@@ -3,32 +3,56 @@ import type { TrustPolicy } from '../../../core/state-machine/tables/policy-tabl
 import type { RootUses } from './programs.ts';
 import { missingReportsText, someOf } from './relayed-instances.ts';
 
-/** Why a change of the roots would make calls fail, given the uses of the present ones. */
+/** The roots whose uses `trustRiskOf` needs: the present ones first. */
+export function rootsAtStake(present: TrustPolicy | undefined, next: TrustPolicy): string[] {
+  return [...new Set([...(present?.roots ?? []), ...next.roots])];
+}
+
+/**
+ * Why a change of the roots would make calls fail, or bring a removed root back. After a restore or a loss of data,
+ * programs still have their own roots, so any change counts as a step from those.
+ */
 export function trustRiskOf(
   present: TrustPolicy | undefined,
   next: TrustPolicy,
-  { isSettled, silentMembers, uses }: RootUses,
+  { isSettled, otherRoots, silentMembers, uses }: RootUses,
   nowMs: number,
 ): string | undefined {
   const [first = ''] = next.roots;
-  if (Date.parse(new X509Certificate(first).validTo) <= nowMs && first !== present?.roots[0])
+  const listed = present?.roots ?? [];
+  const isTakeOver = present?.clusterId !== next.clusterId;
+  const isNewSigner = isTakeOver || first !== listed[0];
+  if (isNewSigner && Date.parse(new X509Certificate(first).validTo) <= nowMs)
     return 'the first root has expired; create a new one';
-  if (present === undefined) return undefined;
-  if (first !== present.roots[0]) {
-    const use = uses[present.roots.indexOf(first)];
-    if (use === undefined)
+  const remedy = otherRoots.length > 0 ? `they use ${someOf(otherRoots)}; ${replaceText}` : 'remove that root first';
+  for (const [i, root] of rootsAtStake(present, next).entries()) {
+    const {
+      dependent = 0,
+      dependentPrograms = [],
+      id,
+      issuers = [],
+      lacking = 0,
+      lackingPrograms = [],
+    } = uses[i] ?? {};
+    const [isListed, stays, signs] = [listed.includes(root), next.roots.includes(root), root === first];
+    const lackers = someOf(lackingPrograms, lacking);
+    if (!stays && i === 0 && !isTakeOver) return `the root ${id} still signs; use another one first`;
+    if (!stays && dependent > 0) {
+      const names = someOf(dependentPrograms, dependent);
+      return `these programs still have certificates or open connections of the root ${id}: ${names}; wait for them`;
+    }
+    if (isTakeOver && stays && (isListed || signs) && lacking > 0)
+      return `these programs do not trust the root ${id}, which may have been removed: ${lackers}; ${remedy}`;
+    if (!signs || !isNewSigner || present === undefined) continue;
+    if (!isListed && !isTakeOver)
       return 'no program trusts the new first root yet; add it as a further root, and use it afterwards';
-    if (use.issuers.length === 0) return `no member has an issuer of the root ${use.id}; copy issuer.pem to each voter`;
-    if (use.lacking > 0)
-      return `these programs do not trust the root ${use.id} yet: ${someOf(use.lackingPrograms, use.lacking)}; wait for them`;
+    if (issuers.length === 0) return `no member has an issuer of the root ${id}; copy issuer.pem to each voter`;
+    if (lacking > 0) return `these programs do not trust the root ${id} yet: ${lackers}; wait for them`;
   }
-  for (const [i, { dependent, dependentPrograms, id }] of uses.entries()) {
-    if (next.roots.includes(present.roots[i] ?? '')) continue;
-    if (i === 0) return `the root ${id} still signs; use another one first`;
-    if (dependent === 0) continue;
-    const names = someOf(dependentPrograms, dependent);
-    return `these programs still have certificates or open connections of the root ${id}: ${names}; wait for them`;
-  }
-  const isAddition = first === present.roots[0] && present.roots.every((root) => next.roots.includes(root));
+  if (isTakeOver && otherRoots.length > 0)
+    return `programs still use the root ${someOf(otherRoots)}; add it with \`rollcall roots add\``;
+  const isAddition = present === undefined || (!isNewSigner && listed.every((root) => next.roots.includes(root)));
   return isAddition || (isSettled && silentMembers.length === 0) ? undefined : missingReportsText(silentMembers);
 }
+
+const replaceText = 'make the current root the only one with `rollcall roots add FILE --replace`';

@@ -5,6 +5,7 @@ import {
   seenCallersOf,
   seenLimits,
   seenTableName,
+  type StoredCaller,
 } from '../../../core/state-machine/tables/seen-table.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
@@ -57,9 +58,8 @@ export class Sightings {
       const { revision, target } = messages.query.decode(bytes);
       if (target === '') return messages.response.encode({ services: this.#fitting(), behind: 0, confirmed: 0 });
       const own = programs.all().filter((each) => each.target === target);
-      const behind = own.filter(({ confirmedRevision }) => confirmedRevision < revision).length;
       const services = [{ target, seen: this.#services.get(target)?.callers ?? [] }];
-      return messages.response.encode({ services, behind, confirmed: own.length - behind });
+      return messages.response.encode({ services, ...programs.confirmations(own, revision) });
     });
   }
 
@@ -94,7 +94,7 @@ export class Sightings {
   }
 
   /** Without callers, it forgets the service. A failure loses nothing: the next report repeats it. */
-  async store(target: string, callers: readonly SeenCaller[]): Promise<void> {
+  async store(target: string, callers: readonly StoredCaller[]): Promise<void> {
     const body = tableChange(seenTableName, encodeSeenCommand({ target, callers }), 'callers');
     try {
       await this.#parts.replica.execute({ actor: '', origin: '', reason: '', requestId: '', body });
@@ -113,7 +113,12 @@ export class Sightings {
     const { replica } = this.#parts;
     const responses = await requestAll(replica, 'seen-callers', messages, { target, revision });
     const services = new Map<string, readonly SeenCaller[]>();
-    if (target !== '') services.set(target, seenCallersOf(replica.state.table(seenTableName), target));
+    const stored = seenCallersOf(replica.state.table(seenTableName), target);
+    if (target !== '')
+      services.set(
+        target,
+        stored.map((caller) => ({ beforeReport: false, ...caller })),
+      );
     for (const each of responses.flatMap(({ response }) => response?.services ?? [])) {
       const known = each.seen.flatMap(({ proof, ...caller }) =>
         proof === 'unspecified' || typeof proof === 'number' ? [] : { proof, ...caller },
@@ -130,7 +135,7 @@ export class Sightings {
   }
 
   /** Beyond the limits, callers would displace each other in every entry, so those are stored only once an hour. */
-  #newsOf(target: string, { callers, storedMs }: Service): SeenCaller[] {
+  #newsOf(target: string, { callers, storedMs }: Service): StoredCaller[] {
     const { clock, replica } = this.#parts;
     const stored = seenCallersOf(replica.state.table(seenTableName), target);
     const times = new Map(stored.map((caller) => [seenKeyOf(caller), caller.timeMs]));
