@@ -15,6 +15,7 @@ import { serviceCountLimits } from '../../../src/registry/api/registry/service-c
 import { identityLimits } from '../../../src/domain/limits/identity-limits.ts';
 import { relayLimits } from '../../../src/identity/relay/limits.ts';
 import { seenLimits } from '../../../src/core/state-machine/tables/seen-table.ts';
+import { exemptionsMax } from '../../../src/core/state-machine/tables/drain-table.ts';
 import { policyTableLimits } from '../../../src/core/state-machine/tables/policy-table.ts';
 import { must } from '../../../src/base/assert.ts';
 import { appliedLimits } from '../../../src/domain/applied.ts';
@@ -198,6 +199,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['services with instances', count(growthLimits.servicesMax)],
   ['request ids remembered', count(stateMachineLimits.requestIdsMax)],
   ['drains', count(apiLimits.drainsMax)],
+  ['services that are exempt from the drain of one host', count(exemptionsMax)],
   ['policies of all kinds, and remotes', count(apiLimits.policiesMax)],
   ['settings', count(apiLimits.configKeysMax)],
   ['objects that sources of `rollcall apply` have recorded', count(appliedLimits.recordsMax)],
