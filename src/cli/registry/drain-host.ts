@@ -13,7 +13,7 @@ import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
 import { checkUndrained } from './drain-effect.ts';
 import { isUnknown, unknownHost } from './hosts-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
-import { nearMatchText } from './unknown-names.ts';
+import { nearMatchText, unlessRejected } from './unknown-names.ts';
 
 // A caller who may operate everything drains a host as a whole. Others create one drain for each of its services.
 
@@ -120,7 +120,8 @@ export async function undrainHost(
     const drainedHosts = drains.flatMap((each) => each.host ?? []);
     output.message(`there was no drain of host ${host}; nothing changed${nearMatchText(host, drainedHosts)}`);
   }
-  checkUndrained(context, (await client.searchInstances({ host })).instances, ofHost.length > 0);
+  const found = await unlessRejected(client.searchInstances({ host }));
+  checkUndrained(context, found?.instances ?? [], ofHost.length > 0);
 }
 
 /** Continues after a missing permission, so that a team can change its own services on a shared host. */

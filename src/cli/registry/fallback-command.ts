@@ -17,6 +17,9 @@ Examples:
   rollcall fallback web
   rollcall fallback web --remove`;
 
+/** A member waits 2 s for the first response of another cluster. */
+const lookupMsMax = 2_500;
+
 interface FallbackFlags {
   readonly atLeast?: number;
   readonly reason?: string;
@@ -87,11 +90,13 @@ async function warnIfUseless(
 ): Promise<void> {
   const problemIn = async (cluster: string): Promise<string[]> => {
     try {
-      const { registered } = await client.resolve(service, { namespace, cluster, caller: inspectingCaller, limit: 1 });
+      const query = { namespace, cluster, caller: inspectingCaller, limit: 1, timeoutMs: lookupMsMax };
+      const { registered } = await client.resolve(service, query);
       return registered > 0 ? [] : [`cluster ${cluster} has no instance of ${service}`];
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      return error.reason === 'REMOTE_UNAVAILABLE' ? [error.message] : [];
+      const unknown = `the instances of ${service} in cluster ${cluster} are unknown; see \`rollcall remote list\``;
+      return error.code === 'PERMISSION_DENIED' ? [] : [unknown];
     }
   };
   if (service === '*') return;

@@ -41,6 +41,12 @@ it('a mistyped name gets a warning with the near match', async () => {
   }
 });
 
+it('a fallback to a cluster that does not respond is set, with a warning', async () => {
+  const shop = await Shop.start('v1');
+  await shop.client.setRemote('eu', { servers: ['127.0.0.1:1'] });
+  expect(await shop.run('fallback web eu')).toEqual(outcome(exitCodes.ok, 'of web in cluster eu are unknown'));
+});
+
 it('removing a policy says if that of the namespace applies instead', async () => {
   const shop = await Shop.start('v1');
   await shop.run('fail-open * off');
