@@ -8,7 +8,7 @@ const syntaxCauses: readonly (readonly [message: RegExp, cause: string])[] = [
   [/^Plain value cannot start|\btag\b|^(?:Alias|Anchor)/, `a value begins with a special character; ${quoteIt}`],
   [/\bescape/i, 'a backslash begins no valid escape; write it twice'],
   [/control character/, 'a text has a line break or another control character; write it as an escape, such as \\n'],
-  [/terminated|closing|must end|Unexpected end|EOF/, 'a quote, bracket or block is not closed'],
+  [/terminated|closing|end with a|Unexpected end|EOF/, 'a quote, bracket or block is not closed'],
   [/indent|same column/, 'the indentation is wrong'],
   [/^Nested mappings|^Implicit|^Block collections/, `a colon is missing, or a value has ": "; if so, ${quoteIt}`],
   [/^Missing [,s]|^Expected '|comma/, 'a comma or colon is missing, or a quote is out of place'],

@@ -159,9 +159,9 @@ async function recordsOfOthers(
   const affected = compared.filter(({ isEqual, kind, present }) => !isEqual && present && kind !== 'enforcement');
   const batches = inBatches(affected as ObjectName[], { countMax: appliedLimits.objectsMax });
   const reading = mapConcurrently(batches, (batch) => client.config.sources.appliedTo(batch));
-  const found = await ifSupported(reading).catch((error: unknown) => {
-    // The feature level is too low for records.
-    if (!(error instanceof ClientError) || error.field !== 'source') throw error;
+  const found = await reading.catch((error: unknown) => {
+    // Without a source, they only add a note, and members may be too old for records.
+    if (source !== undefined || !(error instanceof ClientError)) throw error;
   });
   const records = (found ?? []).flat().filter((record) => record.source !== source);
   return new Map(groupBy(records, objectText).map((group) => [objectText(group[0]), group]));

@@ -165,7 +165,7 @@ describe('`certs member`', () => {
     await cli('init', '--members', 'a=10.0.0.1', ...directory);
     writeFileSync(scratch.file('broken/a/member.yaml'), 'auth: [');
     const { exitCode, stderr } = await cli('certs', 'member', 'd=10.0.0.4', '--join', '10.0.0.1:7400', ...directory);
-    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('broken/a/member.yaml: ')]);
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('broken/a/member.yaml:1: ')]);
     expect(scratch.read('broken/d/member.crt')).toBe('');
   });
 });

@@ -105,6 +105,21 @@ describe('checks', () => {
     expect(cluster.condition('plain')).toBeUndefined();
   });
 
+  it('keep failing through a new registration, until they pass', async () => {
+    await start();
+    cluster.answer = () => refused;
+    await cluster.add('web', 8_000, tcp);
+    await cluster.until('a failure', () => cluster.failure('web') > 0 || undefined);
+    await cluster.add('web', 8_000, tcp);
+    for (let ms = 0; ms < 3_000; ms += 100) {
+      expect(cluster.failure('web')).toBeGreaterThan(0);
+      await cluster.run(100);
+    }
+    await cluster.add('web', 8_000, tcp);
+    cluster.answer = () => ({ failure: 0 });
+    await cluster.until('no failure', () => cluster.failure('web') === 0 || undefined, 5_000);
+  });
+
   it('need only one member if the others have checks disabled', async () => {
     await start({}, ['a', 'c']);
     await cluster.add('web', 8_000, tcp);

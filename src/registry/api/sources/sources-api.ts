@@ -72,21 +72,26 @@ export class SourcesApi {
   }
 
   listApplied(request: ListAppliedRequest, caller: Caller): Promise<AppliedPage & { readonly header: Header }> {
-    return this.#read('ListApplied', caller, (): AppliedPage => {
-      if ('objects' in request) {
-        const seen = request.objects.filter((object) => this.#sees(caller, object));
-        const { sourcesOfObjectMax } = appliedLimits;
-        const records = seen.flatMap((object) => appliedTo(this.#table, idOf(object)).slice(0, sourcesOfObjectMax));
+    return this.#read(
+      'ListApplied',
+      caller,
+      (): AppliedPage => {
+        if ('objects' in request) {
+          const seen = request.objects.filter((object) => this.#sees(caller, object));
+          const { sourcesOfObjectMax } = appliedLimits;
+          const records = seen.flatMap((object) => appliedTo(this.#table, idOf(object)).slice(0, sourcesOfObjectMax));
+          return { records, nextPageToken: '' };
+        }
+        const records: AppliedRecord[] = [];
+        let examined = 0;
+        for (const [id, record] of appliedBy(this.#table, request.source, request.afterId)) {
+          if (this.#sees(caller, record)) records.push(record);
+          if (++examined === apiLimits.listPageSizeMax) return { records, nextPageToken: id };
+        }
         return { records, nextPageToken: '' };
-      }
-      const records: AppliedRecord[] = [];
-      let examined = 0;
-      for (const [id, record] of appliedBy(this.#table, request.source, request.afterId)) {
-        if (this.#sees(caller, record)) records.push(record);
-        if (++examined === apiLimits.listPageSizeMax) return { records, nextPageToken: id };
-      }
-      return { records, nextPageToken: '' };
-    });
+      },
+      'source' in request,
+    );
   }
 
   setApplied(request: SetAppliedRequest, caller: Caller): Promise<{ readonly header: Header }> {
@@ -138,13 +143,18 @@ export class SourcesApi {
     return this.#parts.replica.state.table(appliedTableName);
   }
 
-  #read<Page>(method: GuardedMethod, caller: Caller, read: () => Page): Promise<Page & { readonly header: Header }> {
+  #read<Page>(
+    method: GuardedMethod,
+    caller: Caller,
+    read: () => Page,
+    isOfSource: boolean = false,
+  ): Promise<Page & { readonly header: Header }> {
     const { access, admission, replica } = this.#parts;
     return admission.run('read', caller, async () => {
       await replica.readBarrier();
       access.check(method, caller);
       // So `apply` fails before it takes its lock, and `--diff` fails like the run that it previews.
-      if (method === 'ListApplied') await needFeature(replica, 'source', 'applied-records');
+      if (isOfSource) await needFeature(replica, 'source', 'applied-records');
       return { header: readHeader(replica, 'linearizable'), ...read() };
     });
   }
