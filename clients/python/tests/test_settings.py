@@ -217,5 +217,7 @@ def test_a_repeated_write_keeps_its_request_id(client: Client, cluster: Cluster,
     request = call.take()
     call.fail()
     assert request.request_id
+    # An explicit false would make a secret key plain.
+    assert not request.HasField("secret")
     assert cluster.take("Put").respond(version=3) == request
     assert pending.result() == 3
