@@ -1,6 +1,6 @@
 import http, { type ClientRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import https from 'node:https';
-import { checkServerIdentity } from 'node:tls';
+import { checkServerName } from '../../base/net/server-name.ts';
 import { memberIn } from '../../domain/security/certificate-names.ts';
 import { agentLimits } from '../limits.ts';
 
@@ -58,7 +58,7 @@ export class HttpTransport implements Transport {
     ...pooling,
     // As in the client library, a member's certificate is valid at any address.
     checkServerIdentity: (host, found) =>
-      memberIn(found.subjectaltname) === undefined ? checkServerIdentity(host, found) : undefined,
+      memberIn(found.subjectaltname) === undefined ? checkServerName(host, found) : undefined,
   });
   readonly #headers: Readonly<Record<string, string>>;
   readonly #credentials: () => Credentials;

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { checkServerIdentity, type PeerCertificate } from 'node:tls';
+import type { PeerCertificate } from 'node:tls';
 import { ChannelCredentials, credentials } from '@grpc/grpc-js';
+import { checkServerName } from '../../base/net/server-name.ts';
 import { memberIn } from '../../domain/security/certificate-names.ts';
 import { environmentValue } from '../../base/system-environment.ts';
 import { hostOf } from './addresses.ts';
@@ -104,5 +105,5 @@ export class TlsCredentials extends ChannelCredentials {
 
 /** Accepts any member at any address: the CA signs certificates for members only. */
 function wrongServer(host: string, certificate: PeerCertificate): Error | undefined {
-  return memberIn(certificate.subjectaltname) === undefined ? checkServerIdentity(host, certificate) : undefined;
+  return memberIn(certificate.subjectaltname) === undefined ? checkServerName(host, certificate) : undefined;
 }

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
+import type { ConnectionOptions } from 'node:tls';
+import { checkServerName } from '../../base/net/server-name.ts';
 import type { Forwarded } from '../headers.ts';
 
 export type InstanceTls = Pick<ConnectionOptions, 'checkServerIdentity' | 'servername'>;
@@ -12,12 +13,12 @@ export function httpOptions(mutual: ConnectionOptions): object {
 /** Accepts a certificate for the instance's address or the service's name, unless the configuration has a name. */
 export function instanceTls(service: string, { host, serverName }: Forwarded): InstanceTls {
   if (serverName) {
-    const check: typeof checkServerIdentity = (_, certificate) => checkServerIdentity(serverName, certificate);
+    const check: typeof checkServerName = (_, certificate) => checkServerName(serverName, certificate);
     return { checkServerIdentity: check, ...(isIP(serverName) === 0 && { servername: serverName }) };
   }
   if (host) return {};
   return {
     checkServerIdentity: (address, certificate) =>
-      checkServerIdentity(service, certificate) && checkServerIdentity(address, certificate),
+      checkServerName(service, certificate) && checkServerName(address, certificate),
   };
 }
