@@ -22,8 +22,6 @@ export function syntaxCause(message: string): string {
 
 /** Credentials that show by their form. The first group stays. */
 const credentials: readonly RegExp[] = [
-  // The issuer in an identity is no URL of its own: jwt:https://issuer:alice@example.com.
-  /(?<!jwt:https?)(:\/\/)[^\s"/]{0,256}(?::[^\s"]{0,1024})?(?=@)/g,
   /((?:^|[\s"',=])[\w.-]{1,64}:)(?!\/\/)[^\s"]{1,256}(?=@[\w.-]+:\d)/g,
   /([?&][\w-]{0,32}(?:token|password|secret|key)=)[^\s"'&]+/gi,
   /\b(rc[tl]_)[\w.-]{20,}/g,
@@ -32,7 +30,26 @@ const credentials: readonly RegExp[] = [
   /(PRIVATE KEY-----)[^"']+/g,
 ];
 
+// The issuer in an identity is no URL of its own: jwt:https://issuer:alice@example.com.
+const afterScheme = /(?<=:\/\/)(?<!jwt:https?:\/\/)[^\s"]+?(?=:\/\/|[\s"]|$)/g;
+const query = /\?[\w.-]{1,64}=/;
+
+/** Whether the text before an @ is a host with a path or a query. A rejected password may have an unescaped slash. */
+function isAddress(text: string): boolean {
+  const [, host, port, next] = /^(\[[^\]]*\]|[^:/?#]*)(:\d{1,5})?([/?#])/.exec(text) ?? [];
+  if (host === undefined) return false;
+  return query.test(text) || /[.[]|^localhost$/.test(host) || (port === undefined && next === '/');
+}
+
+/** @param url Without its scheme. */
+function withoutUser(url: string): string {
+  const at = url.indexOf('@');
+  if (at < 0 || isAddress(url.slice(0, at))) return url;
+  const [beforeQuery = ''] = url.slice(at).split(query, 1);
+  return `***${url.slice(at + beforeQuery.lastIndexOf('@'))}`;
+}
+
 /** Hides the users and passwords of URLs, tokens and private keys. Call it before the text is shortened. */
 export function withoutCredentials(text: string): string {
-  return credentials.reduce((rest, pattern) => rest.replace(pattern, '$1***'), text);
+  return credentials.reduce((rest, pattern) => rest.replace(pattern, '$1***'), text.replace(afterScheme, withoutUser));
 }

@@ -104,7 +104,20 @@ it.each([
 it.each([
   'jwt:https://issuer.test:alice@example.com has no right',
   'user:alice@example.com: see https://example.com/a@b',
+  'http://127.0.0.1:5556/auth?login_hint=a@b.c',
+  'http://dex:5556?login_hint=a@b.c',
+  'http://[::1]:5556/users/a@b.c',
   'https://login.test/authorize?client_id=a&state=b&code_challenge=c',
 ])('leaves %s as it is', (text) => {
   expect(withoutCredentials(text)).toBe(text);
+});
+
+it.each([
+  ['https://u:p@a.test/?hint=a@b.c', 'https://***@a.test/?hint=a@b.c'],
+  ['https://u:12/p@ss@a.test', 'https://***@a.test'],
+  ['https://u:p?a=b@a.test', 'https://***@a.test'],
+  ['https://a.test:1,https://token@b.test', 'https://a.test:1,https://***@b.test'],
+  [`https://u:${'p'.repeat(2_000)}@a.test`, 'https://***@a.test'],
+])('hides exactly the user and password of a URL %#', (text, shown) => {
+  expect(withoutCredentials(text)).toBe(shown);
 });
