@@ -3,7 +3,7 @@ import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry, ConfigOperation } from '../../client/config/config-types.ts';
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
-import { Permissions } from '../apply/permissions.ts';
+import { permissionWarnings } from '../access/preview-permissions.ts';
 import { keyError } from './config-errors.ts';
 import { printableLine, valueText } from './config-text.ts';
 import { type CliContext, withRetryNotices } from '../context.ts';
@@ -12,6 +12,7 @@ import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import type { ImportFormat, KeyFile } from './key-file.ts';
 import type { FileKey } from './key-parts.ts';
+import { secretWarnings } from './secret-warnings.ts';
 import { counted } from '../../base/text/quantities.ts';
 
 export interface ImportFlags {
@@ -76,8 +77,13 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
       if (failure !== undefined) break;
     }
     await report(context, steps, versions, flags);
-    await noteReleases(client, context, flags.dryRun ? changes : [...versions.keys()]);
-    if (flags.dryRun) await warnOfPermissions(client, context, changes);
+    const written = flags.dryRun ? changes : [...versions.keys()];
+    for (const { after, before } of written)
+      for (const warning of secretWarnings(after.put, before, after)) output.message(warning);
+    await noteReleases(client, context, written);
+    const settings = changes.map(({ after }) => ({ kind: 'setting', namespace: context.namespace, name: after.put }));
+    for (const each of flags.dryRun ? await permissionWarnings(client, settings) : [])
+      output.message(`warning: ${each}`);
     if (failure === undefined) return;
     const { hint, message } = failure;
     const left = changes.length - versions.size;
@@ -204,17 +210,6 @@ export async function writeKeys(
     if (error instanceof ClientError) return keyError(error, batch[0]?.after.put ?? '');
     throw error;
   }
-}
-
-/** A caller that only reads may preview an import, so this is no error. */
-async function warnOfPermissions(
-  client: RollcallClient,
-  { namespace, output }: CliContext,
-  changes: readonly Step[],
-): Promise<void> {
-  const settings = changes.map(({ after }) => ({ kind: 'setting', namespace, name: after.put }));
-  const lack = await (await Permissions.of(client)).lackOf('change', settings);
-  if (lack !== undefined) output.message(`warning: the real run may fail: ${lack}`);
 }
 
 /** Warns about written keys with an active release, since some instances will not get the new value. */

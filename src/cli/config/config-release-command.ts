@@ -14,6 +14,7 @@ import { givenValue, type ValueFlags } from './config-value.ts';
 import { noSchemaText, printWritten, withChangeOptions } from './config-writes.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { keptFlagsOf } from './entry-flags.ts';
+import { checkSecret } from './secret-warnings.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { parseInteger } from '../values.ts';
@@ -64,8 +65,11 @@ Examples:
       const isGiven = value !== undefined || flags.file !== undefined || given !== undefined;
       const bytes = isGiven ? await givenValue(value, flags, given, context) : undefined;
       await withKeyAdvice(context, nextKeyOf(key), async (client) => {
+        const write = bytes && { value: bytes, secret: flags.secret, isPiped: (value ?? flags.file) === '-' };
+        const warnings = write ? await checkSecret(client, context, key, { ...write, nextKey: nextKeyOf(key) }) : [];
         const written = await startRelease(client, context.namespace, key, bytes, flags);
         await printStarted(client, context, key, flags, written);
+        for (const warning of warnings) context.output.message(warning);
       });
     });
   addEnds(config, io);

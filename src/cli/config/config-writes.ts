@@ -7,6 +7,7 @@ import { noteRelease, rejectDuringRelease } from './config-shares.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { givenValue, type ValueFlags } from './config-value.ts';
+import { checkSecret } from './secret-warnings.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
@@ -74,7 +75,10 @@ Examples:
         });
       }
       await withKeyAdvice(context, key, async (client) => {
+        const isPiped = (value ?? flags.file) === '-' && flags.ifAbsent !== true;
+        const warnings = await checkSecret(client, context, key, { value: bytes, secret: flags.secret, isPiped });
         await printWritten(context, key, await putPreserving(client, context.namespace, key, bytes, flags));
+        for (const warning of warnings) context.output.message(warning);
         await noteRelease(client, context, key, flags.secret);
       });
     });

@@ -1,0 +1,51 @@
+// Writes of secrets that may not do what was meant.
+import type { RollcallClient } from '../../client/client.ts';
+import type { ConfigEntry } from '../../client/config/config-types.ts';
+import type { CliContext } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { unlessRejected } from '../registry/unknown-names.ts';
+
+type Value = Pick<ConfigEntry, 'secret' | 'value'>;
+
+interface Write {
+  readonly value: Uint8Array;
+  /** Undefined: unchanged. */
+  readonly secret: boolean | undefined;
+  readonly isPiped: boolean;
+  /** The key whose value it replaces too: that of a release in progress. */
+  readonly nextKey?: string;
+}
+
+export function secretWarnings(key: string, before: Value | undefined, after: Value): string[] {
+  const isEmptied = after.value.length === 0 && (after.secret || before?.secret === true);
+  const wasPlain = after.secret && before?.secret === false;
+  return [
+    ...(isEmptied ? [`warning: the new value of the secret ${key} is empty`] : []),
+    ...(wasPlain ? [`warning: \`rollcall config history\` still shows the plain versions of ${key}`] : []),
+  ];
+}
+
+/**
+ * Returns the warnings to print once the value is written.
+ *
+ * @throws CliError if empty standard input would replace a secret, as after a command that has failed in a pipe.
+ */
+export async function checkSecret(
+  client: RollcallClient,
+  { namespace }: CliContext,
+  key: string,
+  { isPiped, nextKey, secret, value }: Write,
+): Promise<string[]> {
+  if (value.length > 0 && secret !== true) return [];
+  const read = async (name: string): Promise<Value | undefined> =>
+    (await unlessRejected(client.config.get(name, { namespace })))?.entry;
+  const next = nextKey === undefined ? undefined : await read(nextKey);
+  const before = next?.secret === true ? next : await read(key);
+  if (isPiped && value.length === 0 && before?.secret === true && before.value.length > 0) {
+    const hint = 'check the command before the pipe; to empty the secret on purpose, give "" as the value';
+    throw new CliError(exitCodes.usage, `standard input is empty, so the secret ${key} keeps its value`, hint, {
+      field: 'value',
+    });
+  }
+  return secretWarnings(key, before, { value, secret: secret ?? before?.secret ?? false });
+}
