@@ -1003,12 +1003,14 @@ export interface ListAppliedResponse {
   readonly header: ResponseHeader | undefined;
   readonly records: readonly Applied[];
   readonly nextPageToken: string;
+  readonly unreadable: readonly UnreadableApplied[];
 }
 
 export function writeListAppliedResponse(writer: WireWriter, message: ListAppliedResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.records) { writeApplied(writer.beginMessage(2), item); writer.endMessage(); }
   writer.string(3, message.nextPageToken);
+  for (const item of message.unreadable) { writeUnreadableApplied(writer.beginMessage(4), item); writer.endMessage(); }
 }
 
 export interface SetAppliedResponse {
@@ -1950,6 +1952,16 @@ export function writeApplied(writer: WireWriter, message: Applied): void {
   writer.string(4, message.digest);
   writer.string(5, message.source);
   writer.string(6, message.identity);
+}
+
+export interface UnreadableApplied {
+  readonly permission: string;
+  readonly identity: string;
+}
+
+export function writeUnreadableApplied(writer: WireWriter, message: UnreadableApplied): void {
+  writer.string(1, message.permission);
+  writer.string(2, message.identity);
 }
 
 export type Consistency = 'linearizable' | 'stale' | number;

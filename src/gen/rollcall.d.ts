@@ -26362,6 +26362,9 @@ export namespace rollcall {
             /** ListAppliedResponse nextPageToken. */
             nextPageToken: string;
 
+            /** ListAppliedResponse unreadable. */
+            unreadable: rollcall.v1.UnreadableApplied.$Properties[];
+
             /**
              * Creates a new ListAppliedResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -26403,12 +26406,86 @@ export namespace rollcall {
                 /** ListAppliedResponse nextPageToken */
                 nextPageToken?: (string|null);
 
+                /** ListAppliedResponse unreadable */
+                unreadable?: (rollcall.v1.UnreadableApplied.$Properties[]|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a ListAppliedResponse. */
             type $Shape = rollcall.v1.ListAppliedResponse.$Properties;
+        }
+
+        /**
+         * Properties of an UnreadableApplied.
+         * @deprecated Use rollcall.v1.UnreadableApplied.$Properties instead.
+         */
+        interface IUnreadableApplied extends rollcall.v1.UnreadableApplied.$Properties {
+        }
+
+        /** Represents an UnreadableApplied. */
+        class UnreadableApplied {
+
+            /**
+             * Constructs a new UnreadableApplied.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.UnreadableApplied.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** UnreadableApplied permission. */
+            permission: string;
+
+            /** UnreadableApplied identity. */
+            identity: string;
+
+            /**
+             * Creates a new UnreadableApplied instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns UnreadableApplied instance
+             */
+            static create(properties: rollcall.v1.UnreadableApplied.$Shape): rollcall.v1.UnreadableApplied & rollcall.v1.UnreadableApplied.$Shape;
+            static create(properties?: rollcall.v1.UnreadableApplied.$Properties): rollcall.v1.UnreadableApplied;
+
+            /**
+             * Encodes the specified UnreadableApplied message. Does not implicitly {@link rollcall.v1.UnreadableApplied.verify|verify} messages.
+             * @param message UnreadableApplied message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.UnreadableApplied.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an UnreadableApplied message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.UnreadableApplied & rollcall.v1.UnreadableApplied.$Shape} UnreadableApplied
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.UnreadableApplied & rollcall.v1.UnreadableApplied.$Shape;
+        }
+
+        namespace UnreadableApplied {
+
+            /** Properties of an UnreadableApplied. */
+            interface $Properties {
+
+                /** UnreadableApplied permission */
+                permission?: (string|null);
+
+                /** UnreadableApplied identity */
+                identity?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an UnreadableApplied. */
+            type $Shape = rollcall.v1.UnreadableApplied.$Properties;
         }
 
         /**

@@ -37916,6 +37916,7 @@ export const rollcall = $root.rollcall = (() => {
 
             const ListAppliedResponse = function (properties) {
                 this.records = [];
+                this.unreadable = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -37925,6 +37926,7 @@ export const rollcall = $root.rollcall = (() => {
             ListAppliedResponse.prototype.header = null;
             ListAppliedResponse.prototype.records = $util.emptyArray;
             ListAppliedResponse.prototype.nextPageToken = "";
+            ListAppliedResponse.prototype.unreadable = $util.emptyArray;
 
             ListAppliedResponse.create = function(properties) {
                 return new ListAppliedResponse(properties);
@@ -37944,6 +37946,9 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.Applied.encode(message.records[i], writer.uint32(18).fork(), _depth + 1).ldelim();
                 if (message.nextPageToken != null && $Object.hasOwnProperty.call(message, "nextPageToken") && message.nextPageToken !== "")
                     writer.uint32(26).string(message.nextPageToken);
+                if (message.unreadable != null && message.unreadable.length)
+                    for (let i = 0; i < message.unreadable.length; ++i)
+                        $root.rollcall.v1.UnreadableApplied.encode(message.unreadable[i], writer.uint32(34).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -38000,6 +38005,14 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.nextPageToken;
                             continue;
                         }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.unreadable && message.unreadable.length))
+                                message.unreadable = [];
+                            message.unreadable.push($root.rollcall.v1.UnreadableApplied.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -38018,6 +38031,104 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return ListAppliedResponse;
+        });
+
+        $late(v1, 'UnreadableApplied', function() {
+
+            const UnreadableApplied = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            UnreadableApplied.prototype.permission = "";
+            UnreadableApplied.prototype.identity = "";
+
+            UnreadableApplied.create = function(properties) {
+                return new UnreadableApplied(properties);
+            };
+
+            UnreadableApplied.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.permission != null && $Object.hasOwnProperty.call(message, "permission") && message.permission !== "")
+                    writer.uint32(10).string(message.permission);
+                if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
+                    writer.uint32(18).string(message.identity);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            UnreadableApplied.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.UnreadableApplied();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.permission = value;
+                            else
+                                delete message.permission;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.identity = value;
+                            else
+                                delete message.identity;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return UnreadableApplied;
         });
 
         $late(v1, 'SetAppliedRequest', function() {

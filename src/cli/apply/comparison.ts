@@ -34,15 +34,18 @@ type Operation =
 
 /**
  * The order of changes. The caller keeps its permissions, a route follows its instances, and a rule for callers follows
- * the TLS policy that it depends on. Permissions are enforced once the roles are complete.
+ * the TLS policy that it depends on. Permissions are enforced once the roles are complete. An instance is idle if
+ * its route gives it no calls, and exists only while that route does.
  */
 export const phases = [
   'own-roles',
   'roles',
   'settings',
   'instances',
+  'idle-removals',
   'policy-removals',
   'policies',
+  'idle-instances',
   'callers',
   'removals',
   'enforcement',
@@ -63,8 +66,8 @@ export interface Comparison extends ObjectName<ObjectKind | 'enforcement'> {
   readonly role?: Role | undefined;
   /** Its service has a rule for callers, which makes this a matter for the service's administrators. */
   readonly needsAdmin?: boolean;
-  /** The change takes access away from callers, so relays must confirm it. */
-  readonly isWithdrawal?: boolean;
+  /** Lines for the user, unless the object is blocked. */
+  readonly warnings?: readonly string[] | undefined;
   readonly obstacle?: Obstacle | undefined;
   readonly phase: (typeof phases)[number];
   readonly operation: Operation;

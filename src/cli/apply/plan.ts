@@ -1,6 +1,7 @@
 // Compares the files with the cluster. Nothing here writes.
 import { FileError } from '../../base/text/file-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import type { SourceRecords } from '../../client/admin/source-orders.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { MemberReport, Role, Roles } from '../../client/types.ts';
 import { appliedLimits, type AppliedRecord, type ObjectName, objectText } from '../../domain/applied.ts';
@@ -17,6 +18,7 @@ import type { Permissions } from './permissions.ts';
 import { comparePolicies, isPolicy, noPolicies, readPolicies, type StoredPolicies } from './policies.ts';
 import { withRisks } from './risks.ts';
 import { compareRoles, lockOutOf, noRoles } from './roles.ts';
+import { withRoutes } from './routes.ts';
 import { compareSettings } from './settings.ts';
 import { isChange, type Step, stepOf } from './steps.ts';
 
@@ -37,6 +39,10 @@ export interface Plan {
   readonly steps: readonly Step[];
   /** Objects that only --prune would examine. */
   readonly unpruned: number;
+  /** The permissions without which --prune cannot see all objects of the source. */
+  readonly unreadable: readonly string[];
+  /** Whether some of those objects come from these files, and not from a team that has chosen the same name. */
+  readonly isIncomplete: boolean;
   /** Why the run that a difference previews may fail. */
   readonly warnings: readonly string[];
 }
@@ -66,7 +72,7 @@ export async function planOf(job: Job): Promise<Plan> {
   const declared = [...declarations.instances.map(({ instance }) => instanceName(instance)), ...others];
   // A list leaves out what the caller may not read, which would look absent.
   await permissions.check(job.isDiff ? 'preview' : 'read', declared);
-  const own = await recordsOf(job);
+  const { records: own, unreadable } = await recordsOf(job);
   const names = new Set(declared.map(objectText));
   const undeclared = own.filter((record) => !names.has(objectText(record)));
   const dropped = job.prune ? undeclared.map(({ kind, name, namespace }) => ({ kind, namespace, name })) : [];
@@ -100,17 +106,29 @@ export async function planOf(job: Job): Promise<Plan> {
     forbidden: await forbiddenOf(permissions, job.prune && !isReview ? undeclared : []),
     force,
   };
-  const planned = compared.map((each) => stepOf(each, ownership));
+  const planned = await withRoutes(
+    client,
+    compared.map((each) => stepOf(each, ownership)),
+    policies,
+    member?.restoredRevision,
+  );
   await checkAccess(job, planned.filter(isChange), roles);
   checkCounts(planned, policies, roles);
-  const unpruned = undeclared.length - dropped.length;
-  if (!job.isDiff) return { steps: planned, unpruned, warnings: [] };
+  const hidden = job.prune ? unreadable : [];
+  const writers = own.filter((record) => names.has(objectText(record))).map(({ identity }) => identity);
+  const team = new Set([permissions.names[0], ...writers]);
+  const left = {
+    unpruned: undeclared.length - dropped.length,
+    unreadable: [...new Set(hidden.map(({ permission }) => permission))].sort(),
+    isIncomplete: hidden.some(({ identity }) => declared.length === 0 || team.has(identity)),
+  };
+  if (!job.isDiff) return { steps: planned, ...left, warnings: [] };
   const writes = planned.filter((step) => isWrite(step, job));
   const authors = new Set(own.filter(({ kind }) => kind === 'role').map(({ identity }) => identity));
   const warnings = isReview
     ? [...authors].map((author) => lockOutOf(roles, planned.filter(isChange), [author], author))
     : [await permissions.lackOf('change', writes)];
-  return { steps: await withRisks(job, planned, policies), unpruned, warnings: warnings.flatMap((each) => each ?? []) };
+  return { steps: await withRisks(job, planned, policies), ...left, warnings: warnings.flatMap((each) => each ?? []) };
 }
 
 /** Whether the step changes the cluster, or the records of the source. */
@@ -142,8 +160,9 @@ async function forbiddenOf(permissions: Permissions, dropped: readonly AppliedRe
   return new Set(found.flat().map(objectText));
 }
 
-async function recordsOf({ client, source }: Job): Promise<AppliedRecord[]> {
-  const records = source === undefined ? [] : await ifSupported(client.config.sources.appliedBy(source));
+async function recordsOf({ client, source }: Job): Promise<SourceRecords> {
+  if (source === undefined) return { records: [], unreadable: [] };
+  const records = await ifSupported(client.config.sources.appliedBy(source));
   if (records !== undefined) return records;
   const hint = 'upgrade all members, or leave out --source and --prune';
   throw new CliError(exitCodes.usage, 'the members are too old to record what a source has applied', hint, {

@@ -103,17 +103,11 @@ export async function comparePolicies(
         guarded && value.route ? hasSameEffect(guarded.shares, value.route.shares) : present?.digest === wanted?.digest,
       policy: complete,
       needsAdmin: kind === 'secure' && policies.has(objectText({ kind: 'callers', namespace, name: service })),
-      isWithdrawal: isWithdrawal(stored?.value.callers, 'callers' in complete ? complete.callers : undefined),
       obstacle: stored && obstacleOf(stored, value, clusterId),
       phase: kind === 'callers' ? 'callers' : wanted === undefined ? 'policy-removals' : 'policies',
       operation: { send },
     };
   });
-}
-
-function isWithdrawal(present: PolicyValue['callers'], wanted: PolicyValue['callers']): boolean {
-  if (!present || wanted?.mode !== 'enforce') return false;
-  return present.mode !== 'enforce' || present.callers.some((caller) => !wanted.callers.includes(caller));
 }
 
 function obstacleOf(

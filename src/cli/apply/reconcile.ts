@@ -44,6 +44,8 @@ export async function reconcile(
   if (isDiff || !plan.steps.some((step) => isWrite(step, job))) {
     await printReport(context.output, { ...plan, source, isDiff, pending: 0 });
     for (const warning of plan.warnings) context.output.message(`warning: the real run may fail: ${warning}`);
+    if (!isDiff) await checkConfirmed(job, context, plan.steps);
+    checkReadable(job, context, plan);
     checkUnblocked(plan.steps);
     return plan.steps.some((step) => isChange(step) || (isDiff && step.isDrift)) ? exitCodes.different : exitCodes.ok;
   }
@@ -122,20 +124,32 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
   await printReport(output, { steps, source: job.source, isDiff: false, pending, unpruned: plan.unpruned });
   if (failure === undefined) {
     await checkConfirmed(job, context, steps);
+    checkReadable(job, context, plan);
     return checkUnblocked(steps);
   }
   if (!(failure instanceof CliError)) throw failure;
   throw new CliError(failure.exitCode, `${failure.message}; a second run applies the rest`, failure.hint, failure);
 }
 
-async function checkConfirmed({ client }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
-  const withdrawals = steps.filter((step) => isChange(step) && step.isWithdrawal);
-  await mapConcurrently(withdrawals, async (step) => {
+/** Also unchanged rules, since the run that has stored one may have failed here. */
+async function checkConfirmed({ client, force }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
+  const enforced = steps.filter(({ outcome, policy }) => outcome !== 'blocked' && policy?.callers?.mode === 'enforce');
+  await mapConcurrently(enforced, async (step) => {
     const name = { namespace: step.namespace, service: step.name };
-    const { error } = await untilConfirmed(context, {}, true, () => client.access.identities.callers(name));
+    const { error } = await untilConfirmed(context, force ? { force } : {}, true, () =>
+      client.access.identities.callers(name),
+    );
     if (error !== undefined)
       throw new CliError(error.exitCode, `${objectText(step)}: ${error.message}`, error.hint, error);
   });
+}
+
+function checkReadable({ source }: Job, { output }: CliContext, { isIncomplete, unreadable }: Plan): void {
+  if (unreadable.length === 0) return;
+  const message = `the source ${source} has objects that you may not read, so --prune cannot examine them; that needs ${unreadable.join(', ')}`;
+  if (!isIncomplete) return output.message(`warning: ${message}; if they are another team's, choose another name`);
+  const hint = 'let an administrator add that to your role, or prune the source once';
+  throw new CliError(exitCodes.denied, message, hint, { reason: 'PERMISSION_DENIED', code: 'PERMISSION_DENIED' });
 }
 
 function checkUnblocked(steps: readonly Step[]): void {

@@ -28,6 +28,8 @@ const editsMax = 1_000;
 export async function printReport(output: Output, report: Report): Promise<void> {
   const { isDiff, pending, source = null, steps, unpruned } = report;
   const count = (wanted: Outcome): number => steps.filter(({ outcome }) => outcome === wanted).length;
+  for (const { outcome, warnings = [] } of steps)
+    for (const line of outcome === 'blocked' ? [] : warnings) output.message(line);
   const listed = steps.filter(({ outcome }) => outcome !== 'unchanged');
   const linesOf = (step: Step): string[] => (isDiff && step.outcome !== 'kept' ? changedLines(step) : []);
   if (output.format === 'json') {

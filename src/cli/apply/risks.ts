@@ -32,6 +32,8 @@ export async function withRisks(
     const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
     const applied = group.flatMap(({ operation }) => ('instance' in operation ? operation.instance : []));
     const metadata = new Map([...instances, ...applied].map((each) => [each.id ?? '', each.metadata]));
+    for (const step of group)
+      if (step.phase === 'idle-removals') metadata.delete(step.name.slice(name.service.length + 1));
     const ids = [...metadata.keys()].sort().map((id) => ({ id }));
     const relayed = relayedOf(ids, ({ id }, key) => metadata.get(id)?.[key]);
     const surroundings = {

@@ -8,6 +8,7 @@ import { readCurrentEntries, readPermittedEntries, stepOf } from '../config/conf
 import { isText } from '../config/config-text.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
 import type { FileKey } from '../config/key-parts.ts';
+import { secretWarnings } from '../config/secret-warnings.ts';
 import { groupBy } from './batches.ts';
 import { type Comparing, type Comparison, type Content, digestOf, type Obstacle } from './comparison.ts';
 import { type DeclaredSetting, schemaProblems } from './setting-fields.ts';
@@ -61,6 +62,7 @@ function compare(setting: Setting, entry: ConfigEntry | undefined, release: Conf
     present: entry && contentOfValue({ ...entry, flags }, isHidden),
     wanted: step && contentOfValue({ ...step.after, flags: declared?.flags ?? flags }, isHidden),
     isEqual: step === undefined ? entry === undefined : step.outcome === 'unchanged',
+    warnings: step && step.outcome !== 'unchanged' ? secretWarnings(`${namespace}/${name}`, entry, step.after) : [],
     obstacle: obstacleOf(declared, entry, release),
     phase: step === undefined ? 'removals' : 'settings',
     operation: { key: step?.after ?? { delete: name }, version: entry?.version ?? 0 },

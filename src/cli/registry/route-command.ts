@@ -10,20 +10,14 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
-import {
-  changedByText,
-  reviewText,
-  shareText,
-  shareWords,
-  type VersionCalls,
-  versionCalls,
-} from '../../format/route-text.ts';
+import { changedByText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
 import { measuredCalls, printMeasured, windowOption } from './measured-calls.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 import { printRecentCallers } from './recent-callers.ts';
+import { unknownVersionLines } from './route-warnings.ts';
 import { reporterOption, rolloutLines } from './rollout-command.ts';
-import { nearMatchText, unlessRejected, warnIfUnknown } from './unknown-names.ts';
+import { unlessRejected, warnIfUnknown } from './unknown-names.ts';
 
 const examples = `
 Examples:
@@ -144,23 +138,6 @@ async function change(
   const after = await unlessRejected(readRoute(client, namespace, service));
   if (before === undefined || after === undefined || (await warnIfUnknown(client, context, service))) return;
   for (const line of unknownVersionLines(before.versions, after.versions)) output.message(line);
-}
-
-/** Warns of each version in the route that is not running. The route has replaced another, so others may get more. */
-function unknownVersionLines(before: readonly VersionCalls[], after: readonly VersionCalls[]): string[] {
-  const running = after.filter(({ registered }) => registered > 0).map(({ version }) => version);
-  const unknown = after.filter(({ registered }) => registered === 0);
-  if (unknown.length === 0) return [];
-  const changes = after.flatMap(({ share, version }) => {
-    const [was, is] = [before.find((each) => each.version === version)?.share ?? 0, share].map(shareText);
-    return was === is ? [] : `${version || '(none)'} from ${was} to ${is}`;
-  });
-  return [
-    ...unknown.map(
-      ({ version }) => `warning: no instance has the version ${version}${nearMatchText(version, running)}`,
-    ),
-    changes.length === 0 ? 'no share has changed' : `shares that have changed: ${changes.join(', ')}`,
-  ];
 }
 
 function guardedVersion(shares: Route['shares'], given: string | true): string {

@@ -8,6 +8,13 @@ import {
 import { rollcall } from '../../gen/rollcall.js';
 import { fieldsOf, type SendOrder } from '../calls/answers.ts';
 
+/** @internal */
+export interface SourceRecords {
+  readonly records: AppliedRecord[];
+  /** Stands for the records that the caller may not read. The identity is empty unless the caller knows it. */
+  readonly unreadable: { readonly permission: string; readonly identity: string }[];
+}
+
 /**
  * The calls of rollcall.v1.Sources, for the command line.
  * @internal
@@ -19,15 +26,17 @@ export class SourceOrders {
     this.#send = send;
   }
 
-  async appliedBy(source: string): Promise<AppliedRecord[]> {
+  async appliedBy(source: string): Promise<SourceRecords> {
     const records: AppliedRecord[] = [];
+    const unreadable: SourceRecords['unreadable'] = [];
     let pageToken = '';
     do {
       const page = await this.#send('listApplied', { source, pageToken }, { write: false });
       records.push(...page.records.flatMap(fromApplied));
+      unreadable.push(...page.unreadable.map((each) => fieldsOf(rollcall.v1.UnreadableApplied, each)));
       pageToken = page.nextPageToken;
     } while (pageToken !== '');
-    return records;
+    return { records, unreadable };
   }
 
   /** The records of all sources. */

@@ -107,7 +107,7 @@ it('a backup taken under load is restored as a new cluster, and existing clients
   await cluster.leader(60_000);
   const { instances } = (await users?.client.discover({ service: 'web' })) ?? { instances: [] };
   expect(instances.length).toBeGreaterThanOrEqual(20 + acknowledged);
-  expect(await users?.client.config.sources.appliedBy('default/git')).toMatchObject([record]);
+  expect(await users?.client.config.sources.appliedBy('default/git')).toMatchObject({ records: [record] });
   await users?.goOn(instances.length);
   const [before = 0, now = 0] = (await users?.lockAgain()) ?? [];
   expect(now).toBeGreaterThan(before);

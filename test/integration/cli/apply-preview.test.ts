@@ -1,12 +1,13 @@
 // Random states, files and identities: `apply --diff` names what the real run does, and `apply` accepts each dump.
 import { writeFileSync } from 'node:fs';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { execute } from '../../../src/cli/apply/execution.ts';
 import { Permissions } from '../../../src/cli/apply/permissions.ts';
 import { planOf } from '../../../src/cli/apply/plan.ts';
 import type { JsonFields } from '../../../src/cli/output/json-documents.ts';
+import { IdentityOrders } from '../../../src/client/admin/identity-orders.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { objectText } from '../../../src/domain/applied.ts';
 import { relayIdentityKey, relayKey } from '../../../src/domain/security/relays.ts';
@@ -23,6 +24,7 @@ const rules = {
   team: 'read,register,operate=* --allow read,configure=key:*',
   review: 'read=* --allow read=key:* --allow read=role:*',
   reader: 'read=* --allow read=key:*',
+  keyless: 'read,register,operate=*',
 };
 type Who = keyof typeof rules;
 let registry: TestRegistry;
@@ -249,4 +251,81 @@ it('prunes what a killed run has written, and what it has not reached', async ()
   await expect(execute(job, (await planOf(job)).steps, kill, killed.signal)).rejects.toThrow('interrupted');
   const { stderr } = await run(`apply -f - -n killed ${pruning}`, undefined, 'instances: []');
   expect(stderr).toBe('0 created, 0 changed, 2 removed, 0 unchanged\n');
+});
+
+const web = (versions: string[], route = ''): string => {
+  const instances = versions.map((version, i) => ({
+    service: 'web',
+    id: version,
+    version,
+    endpoints: [`m=tcp://127.0.0.1:${i + 1}`],
+  }));
+  return `instances: ${JSON.stringify(instances)}\npolicies: [${route && `{ service: web, route: { ${route} } }`}]`;
+};
+
+it('warns of a route to a version that neither runs nor is declared', async () => {
+  const apply = `apply -f - -n typo ${pruning}`;
+  expect((await run(apply, 'merge', web(['v1', 'v2'], 'v1: 90, v2: 10'))).stderr).not.toContain('warning');
+  for (const line of [`${apply} --diff`, apply]) {
+    expect((await run(line, 'merge', web(['v1', 'v2'], 'V2: 0'))).stderr).toContain(
+      'warning: route typo/web: no instance has the version V2; did you mean v2?\n' +
+        'shares that have changed: v1 from 90% to 50%, v2 from 10% to 50%\n',
+    );
+  }
+});
+
+it.each([
+  ['add', web(['v1']), web(['v1', 'v2'], 'v2: 0'), ['web', 'web/v2']],
+  ['prune', web(['v1', 'v2'], 'v2: 0'), web(['v1']), ['web/v2', 'web']],
+  ['switch', web(['v1', 'v3'], 'v3: 0'), web(['v2', 'v4'], 'v2: 100'), ['web/v2', 'web/v3', 'web', 'web/v4', 'web/v1']],
+])('gives no version calls between the two states: %s', async (namespace, before, after, order) => {
+  await run(`apply -f - -n ${namespace} --source git`, undefined, before);
+  const declarations = await parseDeclarations(after, '-', { namespace });
+  const flags = { source: `${namespace}/git`, prune: true, isDiff: false, force: false, reason: '' };
+  const job = { client, declarations, permissions: await Permissions.of(client), ...flags };
+  const done: string[] = [];
+  await execute(job, (await planOf(job)).steps, ({ name }) => done.push(name), new AbortController().signal);
+  expect(done).toEqual(order);
+});
+
+it('holds back a version that only a blocked route keeps calls from', async () => {
+  await run('apply -f - -n held --source one', 'merge', web(['v1'], 'v1: 50'));
+  const { stdout } = await run('apply -f - -n held --source two', 'merge', web(['v1', 'v2'], 'v2: 0'));
+  expect(stdout).toMatch(/^blocked +instance held\/web\/v2/);
+  expect((await client.discover({ namespace: 'held', service: 'web' })).instances).toHaveLength(1);
+});
+
+it('reports no agreement if the source has objects that the caller may not read', async () => {
+  const apply = `apply -f - -n unread ${pruning}`;
+  await run(apply, 'merge', `${web(['v1'])}\nsettings: { covert: 1 }\nroles: [{ name: covert, allow: [], for: [] }]`);
+  for (const [who, line, needed] of [
+    ['reader', `${apply} --diff`, 'read=role:*'],
+    ['keyless', apply, 'read=key:unread/*, read=role:*'],
+  ] as const) {
+    const { exitCode, stderr } = await run(line, who, web(['v1']));
+    expect([exitCode, stderr]).toEqual([4, expect.stringContaining(`that needs ${needed}`)]);
+    expect(stderr).not.toContain('covert');
+  }
+});
+
+it('only warns of the unreadable objects of a team with the same source name', async () => {
+  const apply = `apply -f - -n shared ${pruning}`;
+  await run(apply, 'merge', 'settings: { a: 1 }');
+  for (const line of [apply, `${apply} --diff`]) {
+    const { exitCode, stderr } = await run(line, 'keyless', web(['v1']));
+    expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/warning: .* may not read/)]);
+  }
+});
+
+it('fails again while a relay lacks an unchanged rule', async () => {
+  const apply = 'apply -f - -n lost --timeout 1s';
+  const text = 'policies: [{ service: db, callers: { mode: enforce, allow: [web] } }]';
+  await run(`${apply} --force`, 'merge', text);
+  const read = await client.access.identities.callers({ namespace: 'lost', service: 'db' });
+  const spy = vi.spyOn(IdentityOrders.prototype, 'callers').mockResolvedValue({ ...read, lostRelays: ['db-1'] });
+  onTestFinished(() => spy.mockRestore());
+  for (const more of ['', '\nsettings: { a: 1 }']) {
+    const { exitCode, stderr } = await run(apply, 'merge', text + more);
+    expect([exitCode, stderr]).toEqual([7, expect.stringMatching(/1 unchanged.*db-1/s)]);
+  }
 });

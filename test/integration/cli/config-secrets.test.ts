@@ -4,6 +4,7 @@ import { startRelease } from '../../../src/cli/config/config-release-command.ts'
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { type CliResult, cliWith } from '../../kit/support/cli/run-cli.ts';
 
 const value = Buffer.from('imported');
 let registry: TestRegistry;
@@ -78,4 +79,32 @@ it('hides a release whose key became secret between the read and the write', asy
   });
   await startRelease(client, 'default', 'token', value, { share: 5, schema: true });
   expect((await client.config.get('token/.next')).entry).toMatchObject({ text: 'imported', flags: 5, secret: true });
+});
+
+const config = (stdin: string, ...words: string[]): Promise<CliResult> =>
+  cliWith(stdin, 'config', ...words, '--server', registry.address);
+
+it('keeps a secret if standard input is empty, and warns of any other empty secret', async () => {
+  await client.config.put('pw', 'old', { secret: true });
+  for (const line of ['set pw - --secret', 'set pw --file -', 'release pw - --share 10']) {
+    const { exitCode, stderr } = await config('', ...line.split(' '));
+    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('give "" as the value')]);
+  }
+  expect((await client.config.list()).entries).toMatchObject([{ key: 'pw', text: 'old' }]);
+  for (const result of [
+    await config('pw: ""', 'import', '-', '--dry-run'),
+    await config('', 'release', 'pw', '', '--share', '10'),
+    await config('', 'set', 'pw', ''),
+    await config('', 'set', 'new', '-', '--secret'),
+  ])
+    expect(result).toMatchObject({ exitCode: 0, stderr: expect.stringMatching(/warning: .* secret \w+ is empty/) });
+});
+
+it('warns that the plain versions of a new secret stay readable', async () => {
+  for (const key of ['a', 'b']) await client.config.put(key, 'old');
+  expect((await config('', 'set', 'a', 'old', '--secret')).stderr).toContain('still shows the plain versions of a');
+  expect((await config('', 'set', 'a', 'new', '--secret')).stderr).not.toContain('warning');
+  const file = 'settings: { b: { $value: old, $secret: true } }';
+  const { stderr } = await cliWith(file, 'apply', '-f', '-', '--server', registry.address);
+  expect(stderr).toContain('still shows the plain versions of default/b');
 });

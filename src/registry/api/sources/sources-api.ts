@@ -40,9 +40,15 @@ interface SourcesParts {
   readonly replica: Replica;
 }
 
+interface Unreadable {
+  readonly permission: string;
+  readonly identity: string;
+}
+
 interface AppliedPage {
   readonly records: readonly AppliedRecord[];
   readonly nextPageToken: string;
+  readonly unreadable: readonly Unreadable[];
 }
 
 interface NamespacePage {
@@ -80,15 +86,19 @@ export class SourcesApi {
           const seen = request.objects.filter((object) => this.#sees(caller, object));
           const { sourcesOfObjectMax } = appliedLimits;
           const records = seen.flatMap((object) => appliedTo(this.#table, idOf(object)).slice(0, sourcesOfObjectMax));
-          return { records, nextPageToken: '' };
+          return { records, nextPageToken: '', unreadable: [] };
         }
         const records: AppliedRecord[] = [];
-        let examined = 0;
+        const hidden: AppliedRecord[] = [];
+        let nextPageToken = '';
         for (const [id, record] of appliedBy(this.#table, request.source, request.afterId)) {
-          if (this.#sees(caller, record)) records.push(record);
-          if (++examined === apiLimits.listPageSizeMax) return { records, nextPageToken: id };
+          (this.#sees(caller, record) ? records : hidden).push(record);
+          if (records.length + hidden.length < apiLimits.listPageSizeMax) continue;
+          nextPageToken = id;
+          break;
         }
-        return { records, nextPageToken: '' };
+        const known = new Set([caller.actor, ...records.map(({ identity }) => identity)]);
+        return { records, nextPageToken, unreadable: unreadableOf(hidden, known) };
       },
       'source' in request,
     );
@@ -187,6 +197,16 @@ export class SourcesApi {
       throw invalidField('source', `${problem}; use one of them, or prune one`);
     }
   }
+}
+
+/** Tells of hidden records with no name that the caller does not know already. */
+function unreadableOf(hidden: readonly AppliedRecord[], known: ReadonlySet<string>): Unreadable[] {
+  const all = hidden.map(({ identity, kind, namespace, source }) => {
+    const names = source.startsWith(`${namespace}/`) ? `${namespace}/*` : '*';
+    const target = kind === 'role' ? allRoles : kind === 'setting' ? `key:${names}` : names;
+    return { permission: `read=${target}`, identity: known.has(identity) ? identity : '' };
+  });
+  return [...new Map(all.map((each) => [`${each.permission} ${each.identity}`, each])).values()];
 }
 
 function nameOf(record: Named): string {

@@ -60,10 +60,19 @@ it('gives a record the permissions of its object', async () => {
   await member.must('apply -f - --source platform', `${objects('bank')}\nroles: [{ name: x, allow: [], for: [] }]`);
   const client = new RollcallClient({ servers: member.address, tokenFile: member.scratch.file('shop') });
   onTestFinished(() => client.close());
-  const records = await member.client.config.sources.appliedBy('default/platform');
+  const { records } = await member.client.config.sources.appliedBy('default/platform');
   expect(records).toHaveLength(4);
   const { sources } = client.config;
-  expect([await sources.appliedBy('default/platform'), await sources.appliedTo(records)]).toEqual([[], []]);
+  expect([await sources.appliedBy('default/platform'), await sources.appliedTo(records)]).toEqual([
+    { records: [], unreadable: expect.any(Array) },
+    [],
+  ]);
+  const { unreadable } = await sources.appliedBy('default/platform');
+  expect(unreadable.map(({ identity, permission }) => identity + permission).sort()).toEqual([
+    'read=*',
+    'read=key:*',
+    'read=role:*',
+  ]);
   for (const record of records) {
     await expect(sources.setApplied('default/other', [record])).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
   }

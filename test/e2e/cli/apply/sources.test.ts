@@ -44,7 +44,7 @@ it('shows a difference, applies it, and then makes no revision', async () => {
   await member.must(`apply -f - ${pruning('one')} --diff`, second);
   expect(await member.revision()).toBe(after);
   await member.must(`apply -f - ${pruning('one')} --allow-empty`, 'instances: []');
-  expect(await member.client.config.sources.appliedBy('one/git')).toEqual([]);
+  expect(await member.client.config.sources.appliedBy('one/git')).toEqual({ records: [], unreadable: [] });
   expect((await member.client.config.list({ namespace: 'one' })).entries).toEqual([]);
 });
 
