@@ -237,8 +237,9 @@ function throughGateway(location: string, sent: Headers, isServed: (service: str
 /** Returns undefined if the location is on another server or relative to the request path. */
 function pathAt(location: string, host: string): string | undefined {
   if (/^\/(?!\/)/.test(location)) return location;
-  if (!/^https?:/i.test(location) || !URL.canParse(location)) return undefined;
-  const { hash, host: named, pathname, protocol, search } = new URL(location);
+  const url = location.startsWith('//') ? `http:${location}` : location;
+  if (!/^https?:/i.test(url) || !URL.canParse(url)) return undefined;
+  const { hash, host: named, pathname, protocol, search } = new URL(url);
   return named === new URL(`${protocol}//${host}`).host ? pathname + search + hash : undefined;
 }
 

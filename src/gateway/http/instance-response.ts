@@ -70,6 +70,11 @@ function headersWith(body: Buffer, headers: Headers): Headers {
   // The responses are embedded in one JSON document.
   headers['accept-encoding'] = 'identity';
   delete headers['trailer'];
+  return framed(headers, body);
+}
+
+/** The caller's Content-Length is gone if `Connection` names it, and Node does not frame the body of a GET itself. */
+export function framed(headers: Headers, body: Buffer): Headers {
   if (body.length > 0) headers['content-length'] = `${body.length}`;
   return headers;
 }

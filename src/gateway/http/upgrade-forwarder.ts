@@ -13,7 +13,7 @@ import { whenConnected } from '../connected.ts';
 import { fieldLines, forHttp1, type Headers } from '../header-fields.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
 import { InstanceProblem, timeoutError, Problem } from '../problem.ts';
-import { endWith } from './instance-response.ts';
+import { endWith, framed } from './instance-response.ts';
 import { httpOptions, instanceTls } from './instance-tls.ts';
 import { bodyLimits } from './request-body.ts';
 
@@ -90,7 +90,7 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
   const hop = service.findHop?.(server, service.name);
   const own = { ...headersFor(request, server, hop ? { ...call, host: '' } : call), ...hop?.headers };
   const switching = { ...own, trailer: undefined, connection: 'Upgrade', upgrade: requestHeaders.upgrade ?? '' };
-  const headers = forHttp1(switching, request.rawHeaders);
+  const headers = forHttp1(framed(switching, body), request.rawHeaders);
   const { address: host, port, protocol } = server;
   const mutual = hop ? undefined : server.tls;
   const send = protocol === 'https' || hop || mutual ? sendSecurely : sendPlainly;

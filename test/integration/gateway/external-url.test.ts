@@ -78,6 +78,7 @@ describe("an instance's redirect", () => {
     ['/login?next=%2F', '/greeter/login?next=%2F'],
     ['/', '/greeter/'],
     ['http://INSTANCE/login#top', '/greeter/login#top'],
+    ['//INSTANCE/login?a=b', '/greeter/login?a=b'],
     // Programs that know X-Forwarded-Prefix, and redirects to other services.
     ['/greeter/login', '/greeter/login'],
     ['/service/greeter/login', '/service/greeter/login'],

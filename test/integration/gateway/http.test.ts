@@ -262,6 +262,19 @@ describe('the gateway rejects', () => {
   });
 });
 
+it.each([
+  ['an upgrade request', 'upgrade, content-length\r\nUpgrade: echo'],
+  ['an optional upgrade', 'upgrade, close, content-length\r\nUpgrade: h2c'],
+  ['a plain request', 'close, content-length'],
+])('the body of %s stays framed if Connection names its length', async (_, options) => {
+  holdTimers(retryLimits.connectMsMax);
+  const instance = await serve((request, response) => void text(request).then((body) => response.end(`<${body}>`)));
+  const { port } = await gatewayTo(instance);
+  const socket = connect(port, '127.0.0.1');
+  socket.write(`GET /web/ HTTP/1.1\r\nHost: a\r\nConnection: ${options}\r\nContent-Length: 5\r\n\r\nhello`);
+  expect(await text(socket)).toContain('<hello>');
+});
+
 describe('an upgrade request', () => {
   it('is tunnelled until either side closes', async () => {
     holdTimers(retryLimits.connectMsMax);
