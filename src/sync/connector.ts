@@ -30,7 +30,7 @@ export interface Unusable extends Pick<Copy, 'server'> {
   readonly original?: string;
   /** '': nothing is wrong, so the status does not list it. */
   readonly reason: string;
-  /** It is not meant to have a copy, so `import` succeeds without one. */
+  /** It is not meant to have a copy, or can never have one, so `import` and `export` succeed without one. */
   readonly isIntended?: boolean;
   /** The original may still exist, so its copy only counts as missing. The id `*` keeps all copies of the service. */
   readonly isUnreadable?: boolean;
@@ -39,6 +39,11 @@ export interface Unusable extends Pick<Copy, 'server'> {
 /** For a target without statuses: an instance that must not be called has no copy. @param id The copy's id. */
 export function omitted(id: string): Unusable {
   return { id, reason: '' };
+}
+
+/** For a record that neither a repetition nor a setting of the sync could copy. */
+export function uncopyable(id: string, reason: string): Unusable {
+  return { id, reason, isIntended: true };
 }
 
 export type SourceRecord = Original | Unusable;

@@ -1,5 +1,6 @@
 // One-shot operations for the command line: copy everything once, or remove all copies.
 import { SystemClock } from '../base/system-clock.ts';
+import { counted } from '../base/text/quantities.ts';
 import type { RollcallClient } from '../client/client.ts';
 import type { RegistryConfig } from './config.ts';
 import { type Copy, SyncError, type Target } from './connector.ts';
@@ -62,6 +63,8 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
     if (due.length > 0 && !options.isDryRun) await removeAll(target, due, signal);
     warnings.push(...(target.warnings ?? []));
     const { absent, failures, leftOut, wanted } = differences;
+    const intended = leftOut.length - failures;
+    if (intended > 0) warnings.push(`left out ${counted(intended, 'instance')} that cannot have a copy`);
     return { written, unchanged: wanted - changed.length, orphans, replaced, leftOut, failures, absent, warnings };
   });
 }

@@ -3,7 +3,15 @@ import { idHashOf } from '../../domain/routing/choose-instances.ts';
 import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import { consulWeightUnit } from '../../domain/instances/registration-source.ts';
 import { pause } from '../../client/connection/backoff.ts';
-import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
+import {
+  changeEach,
+  type Copy,
+  type Original,
+  type RejectedCopy,
+  type Target,
+  type Unusable,
+  uncopyable,
+} from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import {
   blocking,
@@ -73,7 +81,7 @@ export class ConsulTarget implements Target {
     const [endpoint, ...others] = endpoints;
     // Services share the nodes, and ids of Rollcall are unique only within a service.
     const id = `${service}:${original.id}@rollcall`;
-    if (endpoint === undefined) return { id, reason: 'it has no endpoint' };
+    if (endpoint === undefined) return uncopyable(id, 'it has no endpoint');
     if (service === 'consul') return { id, reason: 'Consul keeps this name for its servers; use `rename`' };
     const { address, port, protocol } = endpoint;
     const marks = { [syncKey]: this.#remote.config.name, [clusterKey]: this.#remote.cluster };

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Endpoint } from '../../client/types.ts';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import type { RegistryConfig } from '../config.ts';
-import { isUnusable, type Original, type SourceRecord } from '../connector.ts';
+import { isUnusable, type Original, type SourceRecord, uncopyable, type Unusable } from '../connector.ts';
 import { endpointOf, markedId, type Metadata, metadataOf, serverOf } from './exported-copies.ts';
 import { described, endpointAt } from './fields.ts';
 import { jsonIn, type Remote } from './remote-http.ts';
@@ -47,7 +47,7 @@ export function dubboEndpointsIn(metadata: Metadata, address: string): readonly 
 
 export function parseDubboNode(name: string): SourceRecord {
   const endpoint = endpointAt(urlIn(name));
-  if (endpoint === undefined) return { id: name, reason: 'its name is not a URL with host and port' };
+  if (endpoint === undefined) return uncopyable(name, 'its name is not a URL with host and port');
   return dubboProviderOf(endpoint, dubboParametersIn(name));
 }
 
@@ -78,18 +78,20 @@ export function dubboNodeOf(
   remote: Remote,
   service: string,
   original: Original,
-): { readonly name: string; readonly data: string } | string {
+): { readonly name: string; readonly data: string } | Omit<Unusable, 'id'> {
   const endpoint = dubboEndpointOf(original);
-  if (endpoint === undefined) return noDubboEndpoint;
+  if (endpoint === undefined) return { reason: noDubboEndpoint, isIntended: true };
   if (!Object.hasOwn(remote.config.rename, service) || !/^[\w.$-]+$/.test(service)) {
-    return 'Dubbo needs the exact name of its interface; add it to `rename`, as in `com.acme.Greeter: greeter`';
+    return {
+      reason: 'Dubbo needs the exact name of its interface; add it to `rename`, as in `com.acme.Greeter: greeter`',
+    };
   }
   // No `timestamp`: dubbo-go can miss the removal of a replaced node, and would keep it as a second provider for ever.
   const own = { ...dubboParametersOf(service, original), dynamic: 'false', 'rollcall-id': '' };
   const parameters = metadataOf(remote, original, own).map((each) => each.join('='));
   // Without it, the copy would get the calls of another group, version or tag.
   const lost = parameters.find((each) => /^(?:group|version|dubbo\.tag)=/.test(each) && !plainParameter.test(each));
-  if (lost !== undefined) return `Dubbo's URL cannot hold its metadata ${lost}`;
+  if (lost !== undefined) return { reason: `Dubbo's URL cannot hold its metadata ${lost}`, isIntended: true };
   const query = parameters.filter((each) => plainParameter.test(each)).join('&');
   const url = `${endpoint.protocol}://${serverOf(endpoint)}/${service}?${query}`;
   return { name: encodeURIComponent(`${url}&rollcall-id=${markedId(remote, original, url)}`), data: '' };

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { parseHostPort } from '../../daemon/config/config-fields.ts';
-import { isUnusable, type SourceRecord } from '../connector.ts';
+import { isUnusable, type SourceRecord, uncopyable } from '../connector.ts';
 import type { ServiceNames } from '../names.ts';
 import { copyRecordOf } from './exported-copies.ts';
 import { described, endpointAt, exceptionsOf, pairs } from './fields.ts';
@@ -64,8 +64,8 @@ function recordOf(id: string, text: string): SourceRecord {
   const value = parseHostPort(text) === undefined ? jsonIn(text) : { Addr: text };
   const named = grpcNaming.safeParse(value).data;
   if (named === undefined)
-    return parseKratos(id, value) ?? { id, reason: 'its value is not in the format of gRPC naming, kratos or go-zero' };
+    return parseKratos(id, value) ?? uncopyable(id, 'its value is not in the format of gRPC naming, kratos or go-zero');
   const endpoint = endpointAt(named.Addr.includes('://') ? named.Addr : `grpc://${named.Addr}`);
-  if (endpoint === undefined) return { id, reason: 'its address is not host:port' };
+  if (endpoint === undefined) return uncopyable(id, 'its address is not host:port');
   return { ...described(named.Metadata), id, endpoints: [endpoint], status: 'up' };
 }

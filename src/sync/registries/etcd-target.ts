@@ -1,5 +1,13 @@
 import * as z from 'zod';
-import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
+import {
+  changeEach,
+  type Copy,
+  type Original,
+  type RejectedCopy,
+  type Target,
+  type Unusable,
+  uncopyable,
+} from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import { decoded, encoded, EtcdApi, header } from './etcd-api.ts';
 import { foldersOf } from './etcd-records.ts';
@@ -61,7 +69,7 @@ export class EtcdTarget implements Target {
     this.#spellings.exported(service);
     const id = markedId(this.#remote, original);
     const endpoint = endpointOf(original, ['grpc', 'grpcs']);
-    if (endpoint === undefined) return { id, reason: 'it has no port' };
+    if (endpoint === undefined) return uncopyable(id, 'it has no port');
     const copyWith = (value: string): Copy | Unusable => whileCallable(original, markedCopy(service, id, value));
     const { format } = this.#remote.config;
     if (format === 'kratos') return copyWith(formatKratos(this.#remote, service, id, original));

@@ -8,6 +8,7 @@ import {
   type Renewal,
   type Target,
   type Unusable,
+  uncopyable,
 } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import { type EurekaInstance, eurekaInstance, listEureka } from './eureka-api.ts';
@@ -109,7 +110,7 @@ export class EurekaTarget implements Target {
   copyOf(service: string, original: Original): Copy | Unusable {
     const id = markedId(this.#remote, original, service);
     const endpoint = endpointOf(original);
-    if (endpoint === undefined) return { id, reason: 'it has no port' };
+    if (endpoint === undefined) return uncopyable(id, 'it has no port');
     if (!/^\w[\w.-]*$/.test(service)) return { id, reason: 'a service cannot have this name in Eureka; use `rename`' };
     // Eureka also serves XML, where one invalid name or character would corrupt the list of all services.
     const metadata = metadataOf(this.#remote, original, { weight: springWeightOf(original) }).filter(

@@ -10,6 +10,7 @@ import {
   SyncError,
   type Target,
   type Unusable,
+  uncopyable,
 } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import {
@@ -130,7 +131,7 @@ export class KubernetesTarget implements Target {
 
   copyOf(name: string, { endpoints, id, status, zone = '' }: Original): Copy | Unusable {
     const [main] = endpoints;
-    if (main === undefined) return { id, reason: 'it has no port' };
+    if (main === undefined) return uncopyable(id, 'it has no port');
     const { address } = main;
     const family = isIP(address);
     const identity = this.#slices.identify(name, id, main);
@@ -139,11 +140,14 @@ export class KubernetesTarget implements Target {
     const usable = endpoints.filter((each) => each.address === address);
     if (usable.length < endpoints.length) this.#split.add(name);
     const ports = slicePorts(usable, known?.spec.ports ?? []);
+    if (family === 0)
+      return uncopyable(
+        identity.name,
+        `Kubernetes sends calls only to IP addresses, and it has the host name ${address}`,
+      );
     const reason = !serviceName.test(name)
       ? 'the name of a Service has up to 63 of a-z, 0-9 and inner "-", and starts with a letter; use `rename`'
-      : family === 0
-        ? `Kubernetes sends calls only to IP addresses, and it has the host name ${address}`
-        : known && (this.#whyReadOnly(known) ?? whyUncalled(known, { addressType: `IPv${family}`, ports }));
+      : known && (this.#whyReadOnly(known) ?? whyUncalled(known, { addressType: `IPv${family}`, ports }));
     if (reason !== undefined) return { id: identity.name, reason };
     const labels = { [serviceLabel]: name, [syncKey]: this.#remote.config.name, [clusterKey]: this.#remote.cluster };
     return copyOf({

@@ -9,6 +9,7 @@ import {
   type Renewal,
   type Target,
   type Unusable,
+  uncopyable,
 } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import { dubboEndpointOf, dubboParametersOf, dubboTagKey, noDubboEndpoint } from './dubbo-records.ts';
@@ -98,7 +99,7 @@ export class NacosTarget implements Target {
     // kratos has a service for each protocol, such as `web.grpc`.
     const kind = /\.(grpc|http)s?$/.exec(service)?.[0].slice(1);
     const endpoint = dubbo ? dubboEndpointOf(original) : endpointOf(original, kind === undefined ? [] : [kind]);
-    if (endpoint === undefined) return { id: original.id, reason: dubbo ? noDubboEndpoint : 'it has no port' };
+    if (endpoint === undefined) return uncopyable(original.id, dubbo ? noDubboEndpoint : 'it has no port');
     const { port, protocol } = endpoint;
     const own = {
       ...timeouts,

@@ -6,7 +6,7 @@ import { originKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import { placedId } from '../../domain/instances/placed-id.ts';
 import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
-import type { Copy, Original, Unusable } from '../connector.ts';
+import { type Copy, type Original, type Unusable, uncopyable } from '../connector.ts';
 
 const originUnitsMax = 512;
 
@@ -22,14 +22,13 @@ export function copyInRollcall(original: Original, { from, name, service }: Nami
   const id = idOf(original.id, name);
   const consul = consulText(original, service);
   const endpoints = endpointsOf(original.endpoints, consul === '' ? 1 : 0);
-  if (endpoints.length === 0) return { id, reason: 'it has no port' };
-  try {
-    checkService('its service', service);
+  if (endpoints.length === 0) return uncopyable(id, 'it has no port');
+  const wrongAddress = objectionOf(() => {
     for (const { address } of endpoints) checkAddress('its address', address);
-  } catch (error) {
-    if (!(error instanceof RollcallError)) throw error;
-    return { id, reason: error.message.replace(': ', ' ') };
-  }
+  });
+  if (wrongAddress !== undefined) return uncopyable(id, wrongAddress);
+  const wrongName = objectionOf(() => checkService('its service', service));
+  if (wrongName !== undefined) return { id, reason: wrongName };
   const { place, status, tags = [], weight = 100 } = original;
   const origin = [`${from}/${original.id} in ${name}`, place].filter(Boolean).join(', ').slice(0, originUnitsMax);
   return copyOfInstance({
@@ -114,4 +113,14 @@ function metadataOf(...groups: readonly Readonly<Record<string, string>>[]): Rea
     capacity -= bytes;
   }
   return Object.fromEntries(metadata);
+}
+
+function objectionOf(check: () => void): string | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error;
+    return error.message.replace(': ', ' ');
+  }
 }

@@ -10,7 +10,14 @@ import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import { byMainEndpoint } from '../../client/resolve/main-endpoints.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, TrafficPolicy, WatchBatch } from '../../client/types.ts';
-import { type Original, type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
+import {
+  type Original,
+  type SourceRecord,
+  type SourceUpdate,
+  type Source,
+  SyncError,
+  uncopyable,
+} from '../connector.ts';
 import type { Confirmed } from '../../domain/sync-status.ts';
 import { ServiceNames } from '../names.ts';
 import { consulDetails } from './consul-details.ts';
@@ -166,7 +173,7 @@ function recordOf(instance: Instance, isCalled: boolean, isForConsul: boolean): 
   const { id, metadata, region, tags, version, weight, zone } = instance;
   const endpoints = instance.endpoints.filter(({ port }) => port !== 0 || isForConsul);
   const isCopy = originOf(metadata) !== undefined;
-  if (endpoints.length === 0 && !isCopy) return { id, reason: 'it has no port' };
+  if (endpoints.length === 0 && !isCopy) return uncopyable(id, 'it has no port');
   const consul =
     isForConsul && !isCopy && instance.consul ? consulDetails.safeParse(jsonIn(instance.consul)).data : undefined;
   return { id, endpoints, metadata, region, tags, version, weight, zone, consul, status: isCalled ? 'up' : 'down' };

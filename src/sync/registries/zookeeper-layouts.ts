@@ -1,7 +1,7 @@
 // How programs register in ZooKeeper: a node for each service below a base, and below it a node for each instance.
 import * as z from 'zod';
 import type { RegistryConfig } from '../config.ts';
-import type { Original, SourceRecord } from '../connector.ts';
+import { type Original, type SourceRecord, uncopyable, type Unusable } from '../connector.ts';
 import {
   dubboDelayMs,
   dubboEndpointsIn,
@@ -41,7 +41,7 @@ export interface Layout {
   readonly drainDelayMs: number;
   parse(name: string, data: string): SourceRecord;
   /** The node of a copy, or the reason why there is none. */
-  nodeOf(remote: Remote, service: string, original: Original): InstanceNode | string;
+  nodeOf(remote: Remote, service: string, original: Original): InstanceNode | Omit<Unusable, 'id'>;
   /** Extracts a copy's id from the name of its node. */
   copyIdIn(name: string): string;
   /** For `Copy.server`. */
@@ -93,7 +93,7 @@ export function layoutOf({ format, kind, scope }: RegistryConfig): Layout {
 function parseJsonNode(id: string, value: unknown): SourceRecord {
   const instance = curator.safeParse(value).data;
   if (instance === undefined)
-    return parseKratos(id, value) ?? { id, reason: 'its data is not in the format of Curator or kratos' };
+    return parseKratos(id, value) ?? uncopyable(id, 'its data is not in the format of Curator or kratos');
   const { address, enabled = true, payload, port, sslPort } = instance;
   const { metadata } = payload;
   const ofDubbo = dubboEndpointsIn(metadata, address);
@@ -103,11 +103,11 @@ function parseJsonNode(id: string, value: unknown): SourceRecord {
   return { ...described(metadata, defaultWeight), id, endpoints, status: isOut ? 'draining' : 'up' };
 }
 
-function jsonNodeOf(remote: Remote, name: string, original: Original): InstanceNode | string {
+function jsonNodeOf(remote: Remote, name: string, original: Original): InstanceNode | Omit<Unusable, 'id'> {
   const { format } = remote.config;
   const id = markedId(remote, original);
   const endpoint = endpointOf(original);
-  if (endpoint === undefined) return 'it has no port';
+  if (endpoint === undefined) return { reason: 'it has no port', isIntended: true };
   if (format === 'kratos') return { name: id, data: formatKratos(remote, name, id, original) };
   const metadata = sorted(metadataOf(remote, original, { weight: springWeightOf(original), instance_status: 'UP' }));
   const parts = ['scheme', '://', 'address', ':', 'port'].map((value, i) => ({ value, variable: i % 2 === 0 }));

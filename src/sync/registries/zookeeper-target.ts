@@ -57,8 +57,8 @@ export class ZooKeeperTarget implements Target {
     const isValid = !/^\.{0,2}$|[/\p{Cc}]/u.test(service) && !this.#layout.others.includes(service);
     const node = isValid
       ? this.#layout.nodeOf(this.#remote, service, original)
-      : 'a service cannot have this name in ZooKeeper; use `rename`';
-    if (typeof node === 'string') return { id: markedId(this.#remote, original), reason: node };
+      : { reason: 'a service cannot have this name in ZooKeeper; use `rename`' };
+    if ('reason' in node) return { ...node, id: markedId(this.#remote, original) };
     return whileCallable(original, this.#copyOf(service, node));
   }
 

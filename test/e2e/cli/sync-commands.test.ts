@@ -357,7 +357,10 @@ describe('rollcall import and export', () => {
     await consul('register', { Node: 'n1', Address: '10.0.0.1', Service: proxy });
     const args = ['import', `--from=consul=${url}`, '--name', 'part', '--service', 'part*'];
     for (const id of ['a', 'b']) await addThere('part', id, 1);
-    expect(await rollcall(...args, '--dry-run')).toMatchObject({ exitCode: 0 });
+    expect(await rollcall(...args, '--dry-run')).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining('warning: left out 1 instance that cannot have a copy'),
+    });
     await addHere('part', 'b@part', 2);
     expect(await rollcall(...args)).toMatchObject({
       exitCode: 1,

@@ -47,6 +47,7 @@ it('skips instances that Kubernetes cannot represent, and writes the rest', asyn
   expect(copyOf('a_b', original('1'))).toMatchObject({ reason: expect.stringContaining('rename') });
   expect(copyOf('web', original('1', 'db.example.com'))).toMatchObject({
     reason: expect.stringContaining('host name'),
+    isIntended: true,
   });
   const copies = [copyOf('web', original('1', '127.0.0.1')), copyOf('web', original('2'))];
   expect(await target.write(copies, signal)).toEqual([

@@ -45,7 +45,7 @@ it('the copy of any original is accepted by members and round-trips', () => {
     fc.property(original, (given) => {
       const copy = copyInRollcall(given, naming);
       if (isUnusable(copy)) {
-        expect(copy.reason).toBe('it has no port');
+        expect(copy).toMatchObject({ reason: 'it has no port', isIntended: true });
         return;
       }
       const input = { ...(JSON.parse(copy.content) as InstanceInput), service: copy.service, id: copy.id };
@@ -60,7 +60,10 @@ it('the copy of any original is accepted by members and round-trips', () => {
 
 it('an original with an unusable address is skipped with a reason', () => {
   const copy = copyInRollcall({ id: '1', status: 'up', endpoints: [{ ...endpoint, address: '0.0.0.0' }] }, naming);
-  expect(copy).toMatchObject({ reason: expect.stringMatching(/^its address is "0.0.0.0", which nobody can/) });
+  expect(copy).toMatchObject({
+    reason: expect.stringMatching(/^its address is "0.0.0.0", which nobody can/),
+    isIntended: true,
+  });
 });
 
 it('members and clients ignore a copy if an original has the same address', () => {

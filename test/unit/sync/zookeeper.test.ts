@@ -120,10 +120,19 @@ it('metadata cannot corrupt a Dubbo URL, and a copy that Dubbo could not call is
     endpoints: [{ protocol: 'tri' }],
     metadata: { category: 'providers' },
   });
-  expect(dubboNodeOf(remote, 'a.b', original)).toContain('`rename`');
-  expect(dubboNodeOf(remote, 'a.B', originalWith())).toContain('no endpoint with the protocol');
-  expect(dubboNodeOf(remote, 'a.B', { ...original, metadata: { group: 'a&b' } })).toContain('cannot hold');
-  expect(dubboNodeOf(remote, 'a.B', { ...original, metadata: { 'dubbo.tag': 'a|b' } })).toContain('cannot hold');
+  expect(dubboNodeOf(remote, 'a.b', original)).toEqual({ reason: expect.stringContaining('`rename`') });
+  expect(dubboNodeOf(remote, 'a.B', originalWith())).toEqual({
+    reason: expect.stringContaining('no endpoint with the protocol'),
+    isIntended: true,
+  });
+  expect(dubboNodeOf(remote, 'a.B', { ...original, metadata: { group: 'a&b' } })).toEqual({
+    reason: expect.stringContaining('cannot hold'),
+    isIntended: true,
+  });
+  expect(dubboNodeOf(remote, 'a.B', { ...original, metadata: { 'dubbo.tag': 'a|b' } })).toEqual({
+    reason: expect.stringContaining('cannot hold'),
+    isIntended: true,
+  });
 });
 
 it('a take-over recognises the Dubbo copies of long ids with a common prefix', () => {
