@@ -1,5 +1,6 @@
 import { formatAge } from '../base/text/duration.ts';
 import type { Drain, DrainScope, Instance } from '../client/types.ts';
+import { shortName } from './map-text.ts';
 import { quoteIfNeeded } from './shell-quote.ts';
 
 // Describes whether an instance is callable, and why.
@@ -20,10 +21,16 @@ export function stateText(instance: Instance): string {
 }
 
 /** `drained by token:ops 5m ago, ends in 25m: new disk`. */
-export function drainText({ expiresMs, identity, reason, timeMs }: Drain, nowMs: number): string {
+export function drainText(drain: Drain, nowMs: number): string {
+  const { expiresMs, identity, reason, timeMs } = drain;
   const ends = expiresMs === 0 ? '' : expiresMs < nowMs ? ', overdue' : `, ends in ${formatAge(expiresMs - nowMs)}`;
   const why = reason === '' ? '' : `: ${reason}`;
-  return `drained by ${identity} ${formatAge(Math.max(0, nowMs - timeMs))} ago${ends}${why}`;
+  return `drained${exemptText(drain)} by ${identity} ${formatAge(Math.max(0, nowMs - timeMs))} ago${ends}${why}`;
+}
+
+/** ` (except web, shop/cart)`, or '' if no service is exempt from the drain. */
+export function exemptText({ exemptServices = [] }: Drain): string {
+  return exemptServices.length === 0 ? '' : ` (except ${exemptServices.map(shortName).join(', ')})`;
 }
 
 /** The scope of a drain: `web/web-1`, `version 1.4.0 of web`. */

@@ -17214,6 +17214,9 @@ export namespace rollcall {
             /** Drain allServices. */
             allServices: boolean;
 
+            /** Drain exemptServices. */
+            exemptServices: string[];
+
             /**
              * Creates a new Drain instance using the specified properties.
              * @param [properties] Properties to set
@@ -17263,6 +17266,9 @@ export namespace rollcall {
 
                 /** Drain allServices */
                 allServices?: (boolean|null);
+
+                /** Drain exemptServices */
+                exemptServices?: (string[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -24481,6 +24481,7 @@ export const rollcall = $root.rollcall = (() => {
         $late(v1, 'Drain', function() {
 
             const Drain = function (properties) {
+                this.exemptServices = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -24493,6 +24494,7 @@ export const rollcall = $root.rollcall = (() => {
             Drain.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Drain.prototype.expiresMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Drain.prototype.allServices = false;
+            Drain.prototype.exemptServices = $util.emptyArray;
 
             Drain.create = function(properties) {
                 return new Drain(properties);
@@ -24517,6 +24519,9 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(40).uint64(message.expiresMs);
                 if (message.allServices != null && $Object.hasOwnProperty.call(message, "allServices") && message.allServices !== false)
                     writer.uint32(48).bool(message.allServices);
+                if (message.exemptServices != null && message.exemptServices.length)
+                    for (let i = 0; i < message.exemptServices.length; ++i)
+                        writer.uint32(58).string(message.exemptServices[i]);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -24599,6 +24604,14 @@ export const rollcall = $root.rollcall = (() => {
                                 message.allServices = value;
                             else
                                 delete message.allServices;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.exemptServices && message.exemptServices.length))
+                                message.exemptServices = [];
+                            message.exemptServices.push(reader.stringVerify());
                             continue;
                         }
                     }

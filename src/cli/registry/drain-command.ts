@@ -65,7 +65,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .addOption(
       new Option('--force', 'drain a host that is empty, or has the last instance of a service').conflicts('undo'),
     )
-    .option('--undo', 'end the drain; exits with 6 if other drains keep the instances out')
+    .option('--undo', 'end the drain; exits with 6 if there is none, and others keep instances out')
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: DrainFlags) => {
       const context = contextOf(drain, io);
@@ -140,8 +140,9 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
     const callers = { watchers: all?.watchers.length ?? null, recentCallers, recentCallersComplete };
     await output.json('rollcall.drain.v1', { ...facts, ...callers, ...writtenBy(header) });
   }
-  if (acknowledged === true) output.message(acknowledgedText(service, all?.watchers.length));
-  if (all !== undefined)
+  if (acknowledged === true)
+    output.message(instances === 0 ? 'no instance was drained' : acknowledgedText(service, all?.watchers.length));
+  if (all !== undefined && instances > 0)
     printRecentCallers(output, all, 'cannot acknowledge, and may still call the drained instances');
   if (acknowledged === false) throw notAcknowledged(service, timeoutMs ?? 0, behind, signal.aborted, syncs);
 }
@@ -183,5 +184,5 @@ async function end(client: RollcallClient, context: CliContext, request: DrainRe
   const selected = found?.instances.filter((each) => isSelected(each, selector));
   if (selected?.length === 0 && (!existed || 'host' in selector))
     await warnOfNoMatch(client, context, service, selector);
-  checkUndrained(context, selected ?? [], existed);
+  checkUndrained(context, selector, selected ?? [], existed);
 }

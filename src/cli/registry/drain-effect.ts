@@ -39,21 +39,36 @@ export async function warnOfNoMatch(
 }
 
 /**
- * Reports the selected instances that other drains still cover after an undo. Throws if the undo has returned none.
+ * Reports the selected instances that other drains still cover after an undo. Throws if there are some, and the undo
+ * has ended no drain.
  *
  * @param existed Whether the undo has ended a drain.
  */
-export function checkUndrained(context: CliContext, selected: readonly Instance[], existed: boolean): void {
-  const undos = selected.flatMap((each) => (each.condition?.drain ? undoOf(context, each, each.condition.drain) : []));
+export function checkUndrained(
+  context: CliContext,
+  undone: DrainScope,
+  selected: readonly Instance[],
+  existed: boolean,
+): void {
+  const undos = selected.flatMap((each) =>
+    each.condition?.drain ? undoOf(context, undone, each, each.condition.drain) : [],
+  );
   if (undos.length === 0) return;
   const message = `another drain still covers ${undos.length} of ${counted(selected.length, 'instance')}`;
   const hint = `to end it: ${[...new Set(undos)].slice(0, namedMax).join(', ')}`;
-  if (existed && undos.length < selected.length) context.output.message(`warning: ${message}; ${hint}`);
+  if (existed) context.output.message(`warning: ${message}; ${hint}`);
   else throw new CliError(exitCodes.conflict, message, hint, { reason: 'STILL_DRAINED' });
 }
 
-function undoOf(context: CliContext, { namespace, service }: Instance, { host, selector }: Drain): string {
+function undoOf(
+  context: CliContext,
+  undone: DrainScope,
+  { namespace, service }: Instance,
+  { allServices, host, selector }: Drain,
+): string {
   const scope = host === undefined ? selector : { host };
+  // The undo would have exempted the service if the feature level allowed that.
+  if (allServices && 'host' in undone) return `\`rollcall drain ${selectorOption(undone)} --undo\``;
   const name = namespace === context.namespace ? service : `${service} --namespace ${namespace}`;
   return scope ? `\`rollcall drain ${name} ${selectorOption(scope)} --undo\`` : `see \`rollcall explain ${name}\``;
 }

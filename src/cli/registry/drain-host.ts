@@ -121,7 +121,7 @@ export async function undrainHost(
     output.message(`there was no drain of host ${host}; nothing changed${nearMatchText(host, drainedHosts)}`);
   }
   const found = await unlessRejected(client.searchInstances({ host }));
-  checkUndrained(context, found?.instances ?? [], ofHost.length > 0);
+  checkUndrained(context, { host }, found?.instances ?? [], ofHost.length > 0);
 }
 
 /** Continues after a missing permission, so that a team can change its own services on a shared host. */

@@ -9,7 +9,14 @@ import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { Explained, InstanceReport, RecentStats } from '../../client/types.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
-import { coveredText, drainText, isPortless, selectorOption, stateText } from '../../format/callable-text.ts';
+import {
+  coveredText,
+  drainText,
+  exemptText,
+  isPortless,
+  selectorOption,
+  stateText,
+} from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Output, tableLines } from '../output/output.ts';
@@ -199,7 +206,7 @@ function drainLines(output: Output, service: string, { drains, instances }: Expl
       `\`rollcall drain ${drain.allServices ? '' : `${service} `}${selectorOption(selector)} --undo\``,
     );
     const covers = instances.some(({ instance }) => isDeepStrictEqual(scopeOf(instance.condition?.drain), selector));
-    const what = covers ? 'drained' : drainText(drain, nowMs);
+    const what = covers ? `drained${exemptText(drain)}` : drainText(drain, nowMs);
     const covered = drain.allServices ? `the whole host ${drain.host}` : coveredText(service, selector);
     return [`${covered} is ${what}; to end it: ${undo}`];
   });

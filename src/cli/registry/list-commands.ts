@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { formatAge } from '../../base/text/duration.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { DrainsListed } from '../../client/types.ts';
-import { selectorOption } from '../../format/callable-text.ts';
+import { exemptText, selectorOption } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
 import { everyNamespace } from '../output/names.ts';
 import type { Column } from '../output/output.ts';
@@ -67,7 +67,7 @@ function drainColumns(context: CliContext): readonly Column<ListedDrain>[] {
   };
   return [
     ...namespaceColumns(context, ({ namespace }: ListedDrain) => namespace),
-    { title: 'SERVICE', cell: ({ service }) => service },
+    { title: 'SERVICE', cell: (each) => each.service + exemptText(each) },
     { title: 'SCOPE', cell: scopeOf },
     { title: 'SINCE', cell: ({ timeMs }) => `${formatAge(Math.max(0, nowMs - timeMs))} ago` },
     {

@@ -77,6 +77,8 @@ export interface Drain {
   readonly host?: string;
   /** It covers all services on that host. */
   readonly allServices?: true;
+  /** Except these, as `namespace/service`, of those that you may read. Absent in the condition of an instance. */
+  readonly exemptServices?: readonly string[];
   readonly reason: string;
   /** Who created the drain. */
   readonly identity: string;

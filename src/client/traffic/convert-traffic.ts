@@ -75,10 +75,15 @@ export function fromCondition(condition: rollcall.v1.InstanceCondition.$Properti
 }
 
 export function fromDrain(drain: rollcall.v1.Drain.$Properties): Drain {
-  const { allServices, selector: covered, ...facts } = fieldsOf(v1.Drain, drain);
+  const { allServices, exemptServices, selector: covered, ...facts } = fieldsOf(v1.Drain, drain);
   const selector = fromSelector(covered);
   const host = { ...(covered?.host && { host: covered.host }), ...(allServices && { allServices }) };
-  return { ...(selector === undefined ? {} : { selector }), ...host, ...facts };
+  return {
+    ...(selector === undefined ? {} : { selector }),
+    ...host,
+    ...(exemptServices.length > 0 && { exemptServices }),
+    ...facts,
+  };
 }
 
 /** Unused here, but released: programs may import it. */

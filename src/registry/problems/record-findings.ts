@@ -4,7 +4,7 @@ import { counted, formatBytes } from '../../base/text/quantities.ts';
 import { growthLimits } from '../../core/replica/rejections.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { configKeyIn, configScope, configTableName } from '../../core/state-machine/tables/config-table.ts';
-import { allDrains, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
+import { allDrains, drainTableName, exemptionsOf } from '../../core/state-machine/tables/drain-table.ts';
 import { sizeOfKeys } from '../../core/state-machine/tables/key-sessions.ts';
 import { countLocks, lockTableName } from '../../core/state-machine/tables/lock-table.ts';
 import { isEmptyPolicy, policiesOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
@@ -47,12 +47,14 @@ function* drains(state: Registry, nowMs: number): Generator<Finding> {
     if (expiresMs !== 0 || nowMs - timeMs < thresholds.drainMs) continue;
     const target = isEveryService(drain) ? '' : serviceTarget(drain);
     const name = `${selector.kind.replace(/^id$/, 'instance')} ${selector.value}`.trim();
+    // Findings are the same for all readers, so this names no service.
+    const isPartial = target === '' && exemptionsOf(state.table(drainTableName), selector.value).length > 0;
     yield finding('drain-forgotten', {
       target,
       name,
       host: selector.kind === 'host' ? selector.value : '',
       sinceMs: timeMs + thresholds.drainMs,
-      title: `${name}${target && ` of ${shortName(target)}`} is still drained`,
+      title: `${name}${target && ` of ${shortName(target)}`} is still drained${isPartial ? ', except for some services' : ''}`,
       evidence: `${identity} drained it ${formatAge(nowMs - timeMs)} ago${reason && `: ${reason}`}`,
     });
   }

@@ -11,7 +11,7 @@ import {
   versionAndZoneOf,
 } from '../../core/state-machine/codecs/view-codec.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
-import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
+import { drainsOf, drainTableName, isHostDrainedFor } from '../../core/state-machine/tables/drain-table.ts';
 import { countMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
 import { failOpenOf, policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { checkFailures, failureText } from '../../domain/instances/check-failures.ts';
@@ -39,7 +39,6 @@ export interface InspectedService {
   readonly wasRemoved: boolean;
   /** The open finding that the service has expired. It outlasts the records of the single losses. */
   readonly expiry: Finding | undefined;
-  readonly drainedHosts: ReadonlyMap<string, unknown>;
   readonly nowMs: number;
 }
 
@@ -150,7 +149,7 @@ function* oldestCallableMs({ state, target }: InspectedService): Generator<void,
 }
 
 function* ofWhole(
-  { calls, departures, drainedHosts, expiry, losses, nowMs, state, target, wasRemoved }: InspectedService,
+  { calls, departures, expiry, losses, nowMs, state, target, wasRemoved }: InspectedService,
   tally: Tally & { readonly maintained: number },
   lost: readonly Loss[],
   reason: string | undefined,
@@ -195,8 +194,9 @@ function* ofWhole(
   } else if (registered === 0 && expiry !== undefined && nowMs - expiry.sinceMs < thresholds.lostServiceMs) {
     const { namespace, service } = namesOf(target);
     const [drain] = drainsOf(state().table(drainTableName), namespace, service);
-    const isOnDrainedHosts =
-      drainedHosts.has(expiry.host) || (losses.length > 0 && losses.every((each) => drainedHosts.has(each.host)));
+    const isPlanned = (lostOn: { readonly host: string }): boolean =>
+      isHostDrainedFor(state().table(drainTableName), { namespace, service }, lostOn.host);
+    const isOnDrainedHosts = isPlanned(expiry) || (losses.length > 0 && losses.every(isPlanned));
     // A short run may begin and end between two scans.
     if (drain === undefined && !isOnDrainedHosts && departures.every(({ startMs }) => startMs < expiry.sinceMs))
       yield expiry;
@@ -276,7 +276,7 @@ function additionalStarts({ departures, losses }: InspectedService, startsMs: re
 }
 
 /** Each new instance makes up for one lost instance. A drain declares a loss as planned. */
-function unreplaced({ drainedHosts, losses, state, target }: InspectedService, startsMs: number[]): Recorded<Loss>[] {
+function unreplaced({ losses, state, target }: InspectedService, startsMs: number[]): Recorded<Loss>[] {
   if (losses.length === 0) return [];
   const { namespace, service } = namesOf(target);
   const drains = new Set(
@@ -286,7 +286,7 @@ function unreplaced({ drainedHosts, losses, state, target }: InspectedService, s
     ),
   );
   const isDrained = ({ host, instance, version, zone }: Loss): boolean =>
-    drainedHosts.has(host) ||
+    isHostDrainedFor(state().table(drainTableName), { namespace, service }, host) ||
     ['all ', `id ${instance}`, `host ${host}`, `version ${version}`, `zone ${zone}`].some((key) => drains.has(key));
   const fromMs = ({ atMs, createdMs, unreplacedMs }: Recorded<Loss>): number =>
     unreplacedMs !== undefined

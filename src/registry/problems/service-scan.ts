@@ -1,7 +1,6 @@
 import { formatAge } from '../../base/text/duration.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
-import { drainTableName, hostDrains } from '../../core/state-machine/tables/drain-table.ts';
 import { missingTableName, servicesWithMissing } from '../../core/state-machine/tables/missing-table.ts';
 import { walkServices } from '../../core/state-machine/walk-state.ts';
 import { serviceTarget } from '../api/allowed-commands.ts';
@@ -58,7 +57,6 @@ export class ServiceScan {
     for (const { endedMs, target } of listed.filter(isOutage))
       outageEnds.set(target, Math.max(endedMs || nowMs, outageEnds.get(target) ?? 0));
     const due = new Set([...expiries.keys(), ...this.#open, ...losses.keys(), ...emptied, ...missing, ...failing]);
-    const drainedHosts = hostDrains(state().table(drainTableName));
     const { revision } = state().position;
     const collected = new Collected();
     const open = new Set<string>();
@@ -75,9 +73,7 @@ export class ServiceScan {
         expiry: expiries.get(target),
         wasRemoved: removals.has(target),
       };
-      const own = isDue
-        ? yield* inspectService({ state, target, calls: tally, drainedHosts, nowMs, ...recent })
-        : undefined;
+      const own = isDue ? yield* inspectService({ state, target, calls: tally, nowMs, ...recent }) : undefined;
       const found = [...(own?.findings ?? [])];
       if (open.size < problemLimits.collectedMax && (own?.isUnsettled || found.length > 0)) open.add(target);
       if (tally !== undefined && !found.some(isOutage)) {

@@ -58,6 +58,7 @@ export interface CheckJson {
 
 export interface DrainJson {
   readonly allServices?: boolean;
+  readonly exemptServices?: readonly string[];
   readonly selector?: {
     readonly id?: string;
     readonly version?: string;
@@ -214,8 +215,8 @@ export function selectorOf({ selector = {} }: DrainJson): DrainScope {
 }
 
 export function drainOf(json: DrainJson): Drain {
-  const { expiresMs = '0', identity = '', reason = '', timeMs = '0' } = json;
-  return { reason, identity, timeMs: Number(timeMs), expiresMs: Number(expiresMs) };
+  const { exemptServices = [], expiresMs = '0', identity = '', reason = '', timeMs = '0' } = json;
+  return { reason, identity, timeMs: Number(timeMs), expiresMs: Number(expiresMs), exemptServices };
 }
 
 /** Returns the reasons why an instance is not callable; empty if it is. */

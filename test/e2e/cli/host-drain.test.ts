@@ -95,6 +95,16 @@ it('covers services that arrive later, and stays listed until it ends', async ()
   });
   expect((await run('team', '--namespace shop drain cart --host n1 --undo')).exitCode).toBe(exitCodes.ok);
   expect([await countCalled('shop/cart'), await countCalled('bank/late')]).toEqual([1, 0]);
+  await run('ops', '--namespace bank drain hidden --host n1 --undo');
+  for (const line of ['drains', 'hosts', 'hosts n1']) {
+    expect((await run('ops', line)).stdout).toContain('(except bank/hidden, shop/cart)');
+  }
+  expect((await run('ops', '--namespace bank explain late')).stdout).toContain('(except bank/hidden, shop/cart)');
+  const listed = jsonDocuments['rollcall.drains.v1'].parse(JSON.parse((await run('team', 'drains -o json')).stdout));
+  expect(listed.drains).toMatchObject([{ exemptServices: ['shop/cart'] }]);
+  await run('ops', 'drain --host n1 --force --reason kernel');
+  expect(await countCalled('shop/cart')).toBe(0);
+  expect((await run('ops', 'drains')).stdout).not.toContain('except');
   expect((await run('team', 'drain --host n1 --undo')).stderr).toContain('no right to operate everything');
   expect((await team.listDrains()).drains).toMatchObject([{ ...everyService, host: 'n1', allServices: true }]);
 

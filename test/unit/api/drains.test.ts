@@ -202,8 +202,14 @@ describe('a drain', () => {
       expect(double.replica.state.table(drainTableName).size.followed).toBe(0);
     });
 
-    it('rejects an exemption below feature level 11', async () => {
-      await expect(undrain(await drained(10), { selector })).rejects.toThrow('needs feature level 11');
+    it("stays below feature level 11, where an undo ends only the service's own drain", async () => {
+      const double = await drained(10);
+      await drain(double, { selector });
+      expect(await undrain(double, { selector })).toMatchObject({ existed: true });
+      expect(await undrain(double, { selector })).toMatchObject({ existed: false });
+      expect(await callable(double)).toEqual([]);
+      await undrain(double, whole);
+      expect(await callable(double)).toEqual(['a']);
     });
   });
 

@@ -53,12 +53,20 @@ it('removing a policy says if that of the namespace applies instead', async () =
   expect(await shop.run('fail-open web --remove')).toEqual(outcome(exitCodes.ok, "of '*' applies to web: off"));
 });
 
+it('a drain that matches nothing does not end with an acknowledgement', async () => {
+  const shop = await Shop.start('v1');
+  await shop.client.resolve('web');
+  const { code, text } = await shop.run('drain web --id typo --wait 3s');
+  expect([code, text.trimEnd().split('\n').at(-1)]).toEqual([exitCodes.ok, 'no instance was drained']);
+});
+
 describe('drain --undo', () => {
   it.each([
-    [['--id web-1', '--version v1'], 'web --id web-1', exitCodes.conflict, 'web --version v1 --undo'],
+    [['--id web-1', '--version v1'], 'web --id web-1', exitCodes.ok, 'web --version v1 --undo'],
     [['--id web-1'], 'web --all', exitCodes.conflict, 'web --id web-1 --undo'],
     [['--id web-1', '--all'], 'web --all', exitCodes.ok, 'warning: another drain still covers 1 of 2 instances'],
-    [['--all', '--host 127.0.0.1'], '--host 127.0.0.1', exitCodes.conflict, 'web --all --undo'],
+    [['--all', '--host 127.0.0.1'], '--host 127.0.0.1', exitCodes.ok, 'warning: another drain still covers 2 of 2'],
+    [['--all'], '--host 127.0.0.1', exitCodes.conflict, 'web --all --undo'],
   ])('after the drains %j, for %s, exits with %i', async (drains, undone, code, text) => {
     const shop = await Shop.start('v1', 'v2');
     for (const scope of drains) await shop.run(`drain web ${scope}`);

@@ -80,6 +80,17 @@ it.each([
   expect(registry.pass(5)).toEqual([]);
 });
 
+it.each([20, 1_200])('the loss of an exempt service %d s ago is planned only once the drain is repeated', (seconds) => {
+  const registry = new ScannedRegistry();
+  const host = { kind: 'host', value: '10.0.0.6' } as const;
+  registry.drain(everyService, host);
+  registry.exempt(web, host.value);
+  registry.lose('web-6');
+  expect(registry.pass(seconds)).toMatchObject([{ kind: 'service-down' }]);
+  registry.drain(everyService, host);
+  expect(registry.pass(5)).toEqual([]);
+});
+
 it('says how to retire a service whose hosts are forgotten', () => {
   const registry = new ScannedRegistry();
   for (const id of ['web-6', 'web-7']) registry.lose(id);

@@ -53,6 +53,12 @@ export class ScannedRegistry {
     this.#apply({ kind: 'change-table', table: drainTableName, command });
   }
 
+  exempt(name: { readonly namespace: string; readonly service: string }, host: string): void {
+    this.driver.raiseLevel(11);
+    const command = encodeDrainCommand({ kind: 'exempt', ...name, selector: { kind: 'host', value: host } });
+    this.#apply({ kind: 'change-table', table: drainTableName, command });
+  }
+
   /** Returns the open problems. */
   pass(seconds: number, calls: () => ClusterCalls['services'] = () => new Map()): ReturnType<typeof problemsOf> {
     for (let passed = 0; passed < seconds; passed += 5) {

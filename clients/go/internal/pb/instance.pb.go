@@ -1180,15 +1180,16 @@ func (x *DrainSelector) GetHost() string {
 }
 
 type Drain struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Selector      *DrainSelector         `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	Identity      string                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
-	TimeMs        uint64                 `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	ExpiresMs     uint64                 `protobuf:"varint,5,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	AllServices   bool                   `protobuf:"varint,6,opt,name=all_services,json=allServices,proto3" json:"all_services,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Selector       *DrainSelector         `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
+	Reason         string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Identity       string                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
+	TimeMs         uint64                 `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	ExpiresMs      uint64                 `protobuf:"varint,5,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	AllServices    bool                   `protobuf:"varint,6,opt,name=all_services,json=allServices,proto3" json:"all_services,omitempty"`
+	ExemptServices []string               `protobuf:"bytes,7,rep,name=exempt_services,json=exemptServices,proto3" json:"exempt_services,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Drain) Reset() {
@@ -1261,6 +1262,13 @@ func (x *Drain) GetAllServices() bool {
 		return x.AllServices
 	}
 	return false
+}
+
+func (x *Drain) GetExemptServices() []string {
+	if x != nil {
+		return x.ExemptServices
+	}
+	return nil
 }
 
 type InstanceKey struct {
@@ -1418,7 +1426,7 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\tR\x04zone\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x12\n" +
-	"\x04host\x18\x05 \x01(\tR\x04host\"\xd4\x01\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\"\xfd\x01\n" +
 	"\x05Drain\x12<\n" +
 	"\bselector\x18\x01 \x01(\v2 .rollcall.goclient.DrainSelectorR\bselector\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
@@ -1426,7 +1434,8 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\atime_ms\x18\x04 \x01(\x04R\x06timeMs\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\x05 \x01(\x04R\texpiresMs\x12!\n" +
-	"\fall_services\x18\x06 \x01(\bR\vallServices\"U\n" +
+	"\fall_services\x18\x06 \x01(\bR\vallServices\x12'\n" +
+	"\x0fexempt_services\x18\a \x03(\tR\x0eexemptServices\"U\n" +
 	"\vInstanceKey\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x0e\n" +

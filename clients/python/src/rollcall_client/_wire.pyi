@@ -822,7 +822,8 @@ class Drain(_message.Message):
     time_ms: int
     expires_ms: int
     all_services: bool
-    def __init__(self, selector: _Optional[_Union[DrainSelector, _Mapping]] = ..., reason: _Optional[str] = ..., identity: _Optional[str] = ..., time_ms: _Optional[int] = ..., expires_ms: _Optional[int] = ..., all_services: _Optional[bool] = ...) -> None: ...
+    exempt_services: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, selector: _Optional[_Union[DrainSelector, _Mapping]] = ..., reason: _Optional[str] = ..., identity: _Optional[str] = ..., time_ms: _Optional[int] = ..., expires_ms: _Optional[int] = ..., all_services: _Optional[bool] = ..., exempt_services: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CheckHeader(_message.Message):
     name: str

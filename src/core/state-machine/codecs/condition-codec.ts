@@ -14,6 +14,8 @@ export type DrainSelector =
 /** A drain requested by an operator. Times are Unix ms on the leader's clock, for display only. */
 export interface Drain {
   readonly selector: DrainSelector;
+  /** Only in responses, and never stored: see `withExemptions`. */
+  readonly exemptServices?: readonly string[];
   readonly reason: string;
   readonly identity: string;
   readonly timeMs: number;
@@ -92,13 +94,23 @@ export function checkCondition(bytes: Uint8Array): void {
 }
 
 /** As rollcall.v1.Drain. */
-export function encodeDrain({ selector, reason, identity, timeMs, expiresMs, allServices }: Drain): Uint8Array {
+export function encodeDrain({
+  selector,
+  reason,
+  identity,
+  timeMs,
+  expiresMs,
+  allServices,
+  exemptServices,
+}: Drain): Uint8Array {
   writer.reset();
   writer.beginMessage(1);
   if (selector.kind === 'all') writer.boolPresent(4, true);
   else writer.stringPresent(selectorKinds.indexOf(selector.kind) + 1, selector.value);
   writer.endMessage().string(2, reason).string(3, identity).uint(4, timeMs).uint(5, expiresMs);
-  return writer.bool(6, allServices === true).finish();
+  writer.bool(6, allServices === true);
+  for (const each of exemptServices ?? []) writer.string(7, each);
+  return writer.finish();
 }
 
 export function decodeDrain(bytes: Uint8Array): Drain {

@@ -106,13 +106,35 @@ export function hostDrains(table: TableReader): Map<string, ServiceDrain> {
   return new Map(Array.from(drains, (drain) => [drain.selector.value, drain]));
 }
 
-export function isExempt(table: TableReader, name: ServiceName, host: string): boolean {
+function isExempt(table: TableReader, name: ServiceName, host: string): boolean {
   return table.get(exemptScope, exemptionId(name, host)) !== undefined;
 }
 
 /** The ids of a host's exemptions. */
 export function exemptionsOf(table: TableReader, host: string): string[] {
   return Array.from(recordsWith(table, exemptScope, exemptionsPrefix(host)), ({ id }) => id);
+}
+
+/** Adds the exempt services that a reader may see to the drain of a whole host. @param sees Gets `namespace/service`. */
+export function withExemptions(
+  table: TableReader,
+  drain: ServiceDrain,
+  sees: (target: string) => boolean,
+): ServiceDrain {
+  if (!isEveryService(drain)) return drain;
+  const host = drain.selector.value;
+  const targets = exemptionsOf(table, host).map((id) => id.slice(exemptionsPrefix(host).length, -1));
+  return { ...drain, exemptServices: targets.filter(sees) };
+}
+
+/** Whether the drain of a whole host covers this service. */
+export function isHostDrainedFor(table: TableReader, name: ServiceName, host: string): boolean {
+  return hostRecordFor(table, name, host) !== undefined;
+}
+
+function hostRecordFor(table: TableReader, name: ServiceName, host: string): TableRecord | undefined {
+  const record = table.get(scope, `${hostsPrefix}${idOf({ kind: 'host', value: host })}`);
+  return record === undefined || isExempt(table, name, host) ? undefined : record;
 }
 
 /** Yields all drains, ordered by service name. */
@@ -129,9 +151,8 @@ export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Arra
   if (table.count(scope) === 0) return undefined;
   const own = serviceDrainFor(table, name, spec);
   if (own !== undefined || !hasDrains(table, hostsPrefix)) return own;
-  const host = hostOf(spec);
-  const record = table.get(scope, `${hostsPrefix}${idOf({ kind: 'host', value: host })}`);
-  return record === undefined || isExempt(table, name, host) ? undefined : recordOf(record.value).drain;
+  const record = hostRecordFor(table, name, hostOf(spec));
+  return record && recordOf(record.value).drain;
 }
 
 function hasDrains(table: TableReader, prefix: string): boolean {

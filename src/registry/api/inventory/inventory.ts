@@ -13,6 +13,7 @@ import {
   drainTableName,
   hostDrains,
   type ServiceDrain,
+  withExemptions,
 } from '../../../core/state-machine/tables/drain-table.ts';
 import {
   type MissingInstance,
@@ -95,7 +96,11 @@ export class Inventory {
         isEveryService(drain) ? (hosts?.has(drain.selector.value) ?? true) : this.#sees(caller, drain);
       const shown = all.filter(isShown);
       return {
-        drains: shown.map((each) => ({ namespace: each.namespace, service: each.service, drain: encodeDrain(each) })),
+        drains: shown.map((each) => ({
+          namespace: each.namespace,
+          service: each.service,
+          drain: this.#encoded(caller, each),
+        })),
       };
     });
   }
@@ -132,7 +137,7 @@ export class Inventory {
     const seesAll = this.#seesAllHosts(caller);
     for (const [host, drain] of hostDrains(this.#options.replica.state.table(drainTableName))) {
       const ofHost = hosts.get(host) ?? (seesAll ? emptyHost(host, '') : undefined);
-      if (ofHost !== undefined) hosts.set(host, { ...ofHost, drain: encodeDrain(drain) });
+      if (ofHost !== undefined) hosts.set(host, { ...ofHost, drain: this.#encoded(caller, drain) });
     }
     return { hosts: yield* worstHosts(hosts.values(), limit), total: hosts.size, zones: [...zones.values()] };
   }
@@ -167,7 +172,7 @@ export class Inventory {
     const isShown = services.length > 0 || this.#seesAllHosts(caller);
     const drain = isShown ? hostDrains(replica.state.table(drainTableName)).get(host) : undefined;
     const canDrainHost = levelAllows(replica.state.featureLevel, 'whole-host-drain') && this.#operatesAll(caller);
-    return { services, instances, truncated, hostDrain: drain && encodeDrain(drain), canDrainHost };
+    return { services, instances, truncated, hostDrain: drain && this.#encoded(caller, drain), canDrainHost };
   }
 
   /** The services with a registered or a missing instance, by name. */
@@ -203,6 +208,12 @@ export class Inventory {
       if (view !== undefined) visit(view, missing);
       yield;
     }
+  }
+
+  #encoded(caller: Caller, drain: ServiceDrain): Uint8Array {
+    const { access, replica } = this.#options;
+    const sees = (target: string): boolean => access.sees(caller, target);
+    return encodeDrain(withExemptions(replica.state.table(drainTableName), drain, sees));
   }
 
   /** Other callers learn only of hosts with a service that they may read. */

@@ -2,6 +2,7 @@ import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { invalidField } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import { inTurns } from '../../../base/in-turns.ts';
 import { isEveryService } from '../../../domain/instances/host.ts';
 import { fitsShare } from '../../../domain/limits/reserve.ts';
@@ -18,8 +19,9 @@ import {
   encodeDrainCommand,
   exemptionsMax,
   hostDrains,
-  isExempt,
+  isHostDrainedFor,
   type ServiceDrain,
+  withExemptions,
 } from '../../../core/state-machine/tables/drain-table.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
@@ -119,23 +121,26 @@ export async function changeDrain(
   return { existed, revision, instances: countCovered(replica.state, service, selector) };
 }
 
-/** Ending a service's drain of a host also exempts it from the drain of that whole host. */
+/** Ending a service's drain of a host also exempts it from the drain of that whole host, if the level allows. */
 async function removalKind(replica: Replica, request: UndrainRequest): Promise<'exempt' | 'remove'> {
   const { kind, value: host } = request.selector;
   if (kind !== 'host' || isEveryService(request)) return 'remove';
   await replica.readBarrier();
-  if (!hostDrains(replica.state.table(drainTableName)).has(host)) return 'remove';
-  await needFeature(replica, 'selector.host', 'drain-exemptions', 'is drained as a whole');
-  return 'exempt';
+  const { state } = replica;
+  const isHostDrained = hostDrains(state.table(drainTableName)).has(host);
+  return isHostDrained && levelAllows(state.featureLevel, 'drain-exemptions') ? 'exempt' : 'remove';
 }
 
 /** The drains of a service, and those of the whole hosts on which it has an instance and is not exempt. */
-export function drainsAffecting(state: Registry, name: ServiceName): ServiceDrain[] {
+export function drainsAffecting(state: Registry, name: ServiceName, sees: (target: string) => boolean): ServiceDrain[] {
   const table = state.table(drainTableName);
   const byHost = hostDrains(table);
   const hosts = new Set(byHost.size === 0 ? [] : allViews(state, name).map((view) => hostOf(specOf(view))));
-  const ofHosts = [...hosts].flatMap((host) => (isExempt(table, name, host) ? [] : (byHost.get(host) ?? [])));
-  return [...drainsOf(table, name.namespace, name.service), ...ofHosts];
+  const ofHosts = [...hosts].flatMap((host) => (isHostDrainedFor(table, name, host) ? (byHost.get(host) ?? []) : []));
+  return [
+    ...drainsOf(table, name.namespace, name.service),
+    ...ofHosts.map((each) => withExemptions(table, each, sees)),
+  ];
 }
 
 function* scanHost(

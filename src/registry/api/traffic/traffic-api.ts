@@ -189,7 +189,7 @@ export class TrafficApi {
         known: (fallback ?? expiry) !== undefined || state.isKnown(namespace, service),
         more,
         degraded: whole.set.degraded,
-        drains: drainsAffecting(state, request),
+        drains: drainsAffecting(state, request, (target) => access.sees(caller, target)),
       };
       const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
       // Clients choose the checked address, so its response may reveal something about another server.

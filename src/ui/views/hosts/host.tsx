@@ -32,7 +32,8 @@ export function Host({ host }: { readonly host: string }) {
   const drained = new Set(drains.map(targetOf));
   const mayOperate = useMay('OPERATE', services.map(targetOf));
   const hasUndrained = services.some((each) => !drained.has(targetOf(each)));
-  const isOffered = !drains.some(isEveryService) && (canDrainHost || (mayOperate && hasUndrained));
+  const isAllDrained = drains.some((each) => isEveryService(each) && !each.drain.exemptServices?.length);
+  const isOffered = !isAllDrained && (canDrainHost || (mayOperate && hasUndrained));
   const missing = services.reduce((sum, each) => sum + (each.missing ?? 0), 0);
   const effects = services.map((each) => ({ ...each, instances: each.instances + (each.missing ?? 0) }));
   return (

@@ -19,7 +19,9 @@ const columns: readonly Column<HostHealth>[] = [
         <StatusIcon tone={each.drain ? 'planned' : each.tone} />
         {each.host}
         <LostBadge {...each} />
-        {each.drain && <span class="badge planned">Drained</span>}
+        {each.drain && (
+          <span class="badge planned">{each.drain.exemptServices?.length ? 'Partly drained' : 'Drained'}</span>
+        )}
         {!!each.missing && <span class="badge fair">{each.missing} missing</span>}
       </a>
     ),
