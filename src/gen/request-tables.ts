@@ -1185,7 +1185,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const SyncIdentityRequest = {
     name: 'SyncIdentityRequest',
-    blank: () => ({ namespace: '', service: '', program: '', expiry_time_ms: 0, failure: '', roots: [], own_root: '', connections: [], callers: [], kept_rule: undefined, kept_tls: undefined }),
+    blank: () => ({ namespace: '', service: '', program: '', expiry_time_ms: 0, failure: '', roots: [], own_root: '', connections: [], callers: [], kept_rule: undefined, kept_tls: undefined, relay: '', stopping: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -1198,6 +1198,8 @@ export function requestTables(max: CountsMax) {
       callers: { number: 9, type: 'messages', table: SeenCaller, countMax: max.SyncIdentityRequest.callers },
       kept_rule: { number: 10, type: 'message', table: CallerRule },
       kept_tls: { number: 11, type: 'message', table: ServiceTls },
+      relay: { number: 12, type: 'string' },
+      stopping: { number: 13, type: 'bool' },
     },
   } as const;
   const GetTrustRequest = {

@@ -17814,6 +17814,12 @@ export namespace rollcall {
             /** SyncIdentityRequest keptTls. */
             keptTls?: (rollcall.v1.ServiceTls.$Properties|null);
 
+            /** SyncIdentityRequest relay. */
+            relay: string;
+
+            /** SyncIdentityRequest stopping. */
+            stopping: boolean;
+
             /**
              * Creates a new SyncIdentityRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -17878,6 +17884,12 @@ export namespace rollcall {
 
                 /** SyncIdentityRequest keptTls */
                 keptTls?: (rollcall.v1.ServiceTls.$Properties|null);
+
+                /** SyncIdentityRequest relay */
+                relay?: (string|null);
+
+                /** SyncIdentityRequest stopping */
+                stopping?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

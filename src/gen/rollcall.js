@@ -25329,6 +25329,8 @@ export const rollcall = $root.rollcall = (() => {
             SyncIdentityRequest.prototype.callers = $util.emptyArray;
             SyncIdentityRequest.prototype.keptRule = null;
             SyncIdentityRequest.prototype.keptTls = null;
+            SyncIdentityRequest.prototype.relay = "";
+            SyncIdentityRequest.prototype.stopping = false;
 
             SyncIdentityRequest.create = function(properties) {
                 return new SyncIdentityRequest(properties);
@@ -25366,6 +25368,10 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.CallerRule.encode(message.keptRule, writer.uint32(82).fork(), _depth + 1).ldelim();
                 if (message.keptTls != null && $Object.hasOwnProperty.call(message, "keptTls"))
                     $root.rollcall.v1.ServiceTls.encode(message.keptTls, writer.uint32(90).fork(), _depth + 1).ldelim();
+                if (message.relay != null && $Object.hasOwnProperty.call(message, "relay") && message.relay !== "")
+                    writer.uint32(98).string(message.relay);
+                if (message.stopping != null && $Object.hasOwnProperty.call(message, "stopping") && message.stopping !== false)
+                    writer.uint32(104).bool(message.stopping);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -25487,6 +25493,24 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.keptTls = $root.rollcall.v1.ServiceTls.decode(reader, reader.size(), $undefined, _depth + 1, message.keptTls);
+                            continue;
+                        }
+                    case 12: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.relay = value;
+                            else
+                                delete message.relay;
+                            continue;
+                        }
+                    case 13: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.stopping = value;
+                            else
+                                delete message.stopping;
                             continue;
                         }
                     }

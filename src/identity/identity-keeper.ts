@@ -13,7 +13,7 @@ import { type Held, IdentityDirectory, IdentityError } from './identity-director
 import { certificatesIn, ownCertificateOf, rootOfChain } from './own-certificate.ts';
 
 /** What relays add to a report. `confirm` is called once a member has it. */
-export type RelayReport = Pick<IdentityReport, 'callers' | 'connections'> & { readonly confirm: () => void };
+export type RelayReport = Pick<IdentityReport, 'callers' | 'connections' | 'relay'> & { readonly confirm: () => void };
 
 export interface KeeperOptions {
   readonly orders: IdentityOrders;
@@ -35,6 +35,7 @@ export interface KeeperOptions {
 
 /** A start with files waits this long for a newer rule. */
 const firstResponseMs = 3_000;
+const lastReportMs = 1_000;
 const retryMs = 2_000;
 const pauseMsMax = 300_000;
 /** A lasting problem is logged again this often, with the time that is left. */
@@ -113,6 +114,14 @@ export class IdentityKeeper {
   stop(): void {
     this.#stopped.abort();
     this.files.close();
+  }
+
+  /** Tells the members that the relay has closed. Otherwise they must assume that it is only cut off. */
+  async reportStop(): Promise<void> {
+    const { orders, relayReport } = this.#options;
+    if (relayReport === undefined || this.#clusterId === '') return;
+    const report = { ...this.#report(relayReport(false)), stopping: true };
+    await orders.sync(report, AbortSignal.timeout(lastReportMs)).catch(() => undefined);
   }
 
   #lack(): IdentityError | undefined {
@@ -218,6 +227,7 @@ export class IdentityKeeper {
       ownRoot: own?.ownRoot ?? '',
       connections: relayed?.connections.slice(0, identityLimits.reportedRootsMax) ?? [],
       callers: relayed?.callers ?? [],
+      relay: relayed?.relay ?? '',
       keptRule: isKept ? rule : undefined,
       keptTls: isKept ? tls : undefined,
     };

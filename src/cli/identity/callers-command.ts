@@ -87,10 +87,13 @@ async function change(
   flags: CallersFlags,
 ): Promise<void> {
   await untilSafe(context, flags, async () => {
-    const [present] = (await orders.callers(name)).rules;
+    const {
+      header,
+      rules: [present],
+    } = await orders.callers(name);
     await orders.setCallers(
       name,
-      flags.remove ? undefined : edited(present?.rule, name, flags),
+      flags.remove ? undefined : edited(present?.rule, header.clusterId, name, flags),
       changeOf(flags, present?.revision ?? 0),
     );
   });
@@ -107,6 +110,7 @@ async function change(
 
 function edited(
   present: CallerRule | undefined,
+  clusterId: string,
   { namespace, service }: NamedService,
   flags: CallersFlags,
 ): Pick<CallerRule, 'callers' | 'identity' | 'mode'> {
@@ -126,6 +130,11 @@ function edited(
   const withdrawn = namesIn(flags.withdraw).map((caller) => {
     const id = listedIdOf(caller);
     if (id !== undefined) return id;
+    if (present !== undefined && present.clusterId !== clusterId) {
+      const message = `${caller} is not on the restored list of ${service}, but relays keep their own, and may admit it`;
+      const hint = `give them this list: \`rollcall callers ${service} --mode ${mode} --force\`, with --allow for any caller that it lacks`;
+      throw new CliError(exitCodes.conflict, message, hint, { field: 'withdraw' });
+    }
     throw new CliError(
       exitCodes.notFound,
       `${caller} is not on the list of ${service}`,

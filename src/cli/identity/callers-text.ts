@@ -53,7 +53,7 @@ export async function showCallers(context: CliContext, name: NamedService, read:
   ]);
   if (rows.length > 0) await output.table(['CALLER', 'PROOF', 'LISTED', 'LAST SEEN'], rows);
   if (rule.clusterId !== read.header.clusterId)
-    output.message('this rule comes from before a restore; check it, and confirm it with --mode');
+    output.message('this rule comes from before a restore, and relays keep their own until you confirm it with --mode');
   if (rule.mode === 'enforce' && rule.callers.length === 0) output.message('the list is empty, so nobody may call');
   noteGaps(context, read);
 }
@@ -147,7 +147,7 @@ function noteGaps({ output }: CliContext, read: CallersRead): void {
   if (exposed.length > 0) output.message(`instances whose program also listens beyond loopback: ${exposed.join(', ')}`);
   if (unrelayedEndpoints.length > 0)
     output.message(`endpoints without a relay, which anybody can call: ${printable(unrelayedEndpoints.join(', '))}`);
-  if (lostRelays.length > 0) output.message(`expired instances that may have a former rule: ${lostRelays.join(', ')}`);
+  if (lostRelays.length > 0) output.message(`silent instances that may have a former rule: ${lostRelays.join(', ')}`);
   for (const member of silentMembers)
     output.message(`member ${member} does not respond: the latest callers may be missing`);
 }

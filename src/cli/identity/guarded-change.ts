@@ -62,7 +62,7 @@ function unconfirmed(behind: number, lost: readonly string[]): CliError | undefi
     lost.length > 0
       ? [
           `these instances have lost contact with the members, and may still admit the former callers: ${lost.join(', ')}`,
-          'stop them, or restore their connection; a relay gets the change when it reconnects',
+          'stop or reconnect them; if they have stopped already, nothing is left to do',
         ]
       : [
           `${counted(behind, 'program')} did not confirm it`,

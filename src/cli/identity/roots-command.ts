@@ -165,7 +165,11 @@ async function change(context: CliContext, flags: ChangeFlags, edit: (read: Trus
     });
     // The guards of the next step wait for the other changes.
     if (!isWithdrawal) return { read: await orders.trust(), error: undefined };
-    return untilConfirmed(context, flags, true, () => orders.trust());
+    return untilConfirmed(context, flags, true, async () => {
+      const trust = await orders.trust();
+      // A silent member stands for its programs.
+      return { ...trust, behind: trust.behind + trust.silentMembers.length };
+    });
   });
   await show(context, read);
   if (error !== undefined) throw error;

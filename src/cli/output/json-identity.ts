@@ -41,7 +41,7 @@ export const identityDocuments = {
     withoutRelay: names('the first 100 instances that have no relay'),
     exposed: names('the first 100 instances whose program also listens beyond loopback'),
     behind: count('programs of the service that have not confirmed the rule'),
-    lostRelays: names('the first 100 expired instances whose relay may still run with a former rule'),
+    lostRelays: names('the first 100 silent or expired instances whose relay may still run with a former rule'),
     unrelayedEndpoints: names('the first 100 endpoints without a relay, on instances that have one'),
     silentMembers,
     ...responseFields,

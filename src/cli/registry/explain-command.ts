@@ -57,7 +57,8 @@ export function addExplainCommand(program: Command, io: CliIo): void {
         Promise.all([
           client.explain(service, request),
           recentCalls(client, name, id),
-          context.output.format === 'json' ? [] : rejectedCallerLines(client, name),
+          // That read needs a leader.
+          context.output.format === 'json' || flags.stale ? [] : rejectedCallerLines(client, name),
         ]),
       );
       const isUnknown =

@@ -3,7 +3,13 @@ import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { HealthCheck, InstanceInput } from '../../client/types.ts';
-import { relayIdentityKey, relayKey, type RelayState, unrelayedKey } from '../../domain/security/relays.ts';
+import {
+  relayAddressOf,
+  relayIdentityKey,
+  relayKey,
+  type RelayState,
+  unrelayedKey,
+} from '../../domain/security/relays.ts';
 import { identityVariables } from '../../identity/environment.ts';
 import { IdentityError } from '../../identity/identity-directory.ts';
 import { IdentityKeeper } from '../../identity/identity-keeper.ts';
@@ -48,6 +54,7 @@ export class RunIdentity {
     const clock = (this.#clock = clockOf(context));
     const warn = (this.#warn = (text) => context.output.message(`rollcall: ${text}`));
     const log = new CallerLog(clock);
+    const [relay = ''] = instance.endpoints.map(relayAddressOf);
     this.#knownPorts = new Set([
       ...instance.endpoints.map(({ port }) => port),
       ...relays.map((each) => each.programPort),
@@ -62,11 +69,13 @@ export class RunIdentity {
       relayReport:
         relays.length === 0
           ? undefined
-          : (isWhole) =>
-              log.report(
+          : (isWhole) => ({
+              relay,
+              ...log.report(
                 this.#relays.flatMap(({ connections }) => [...connections.peers()]),
                 isWhole,
               ),
+            }),
       notice: isQuiet ? () => undefined : warn,
       warn,
     });
@@ -152,6 +161,7 @@ export class RunIdentity {
     for (const { connections } of this.#relays) connections.closeAll();
     for (const release of this.#releases) release();
     this.#keeper.stop();
+    await this.#keeper.reportStop();
   }
 
   #relayOf(plan: RelayPlan, service: string, log: CallerLog, relays: number): Relay {

@@ -55,6 +55,8 @@ export interface IdentityReport extends NamedService {
   readonly callers: readonly SeenCaller[];
   readonly keptRule: CallerRule | undefined;
   readonly keptTls: ServiceTlsNames | undefined;
+  readonly relay?: string;
+  readonly stopping?: boolean;
 }
 
 /** @internal */

@@ -18,6 +18,11 @@ export function seenKeyOf({ name, proof }: Pick<SeenCaller, 'name' | 'proof'>): 
   return `${proof} ${name}`;
 }
 
+/** Names a relay by the first endpoint of its instance. A later relay at that address has replaced it. */
+export function relayAddressOf({ address, port }: { readonly address: string; readonly port: number }): string {
+  return `${address.toLowerCase()}:${port}`;
+}
+
 /** The metadata key with which `rollcall run` announces a relay. Its value is a `RelayState`. */
 export const relayKey = 'rollcall-relay';
 

@@ -10,6 +10,10 @@ export async function isListed(port: number): Promise<boolean> {
   return (await listeners()).some((each) => each.port === port && each.scope !== 'other');
 }
 
+export async function isAccepting(host: string, port: number): Promise<boolean> {
+  return (await attempt(host, port)) === 'accepted';
+}
+
 /** The loopback address at which the program accepts connections; undefined: at none. */
 export async function loopbackHostOf(port: number, first: string): Promise<string | undefined> {
   for (const host of new Set([first, '127.0.0.1', '::1'])) if ((await attempt(host, port)) !== 'refused') return host;

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, isIPv6, type Server } from 'node:net';
 import { pause } from '../../client/connection/backoff.ts';
 import { IdentityError } from '../identity-directory.ts';
 import { relayLimits } from './limits.ts';
-import { exposedHostOf, isListed, loopbackHostOf } from './program-port.ts';
+import { exposedHostOf, isAccepting, isListed, loopbackHostOf } from './program-port.ts';
 import { type ConnectionOptions, RelayConnections } from './relay-connections.ts';
 import { type SourceOf, sourcesFor, sourceWarning } from './source-address.ts';
 
@@ -91,12 +91,15 @@ export class Relay {
     if (this.#obstacle !== '' && this.#obstacle !== before) warn(`the relay accepts no connection: ${this.#obstacle}`);
     if (this.#obstacle !== '') return this.suspend();
     if (this.isListening && clock.monotonicMs() - this.#examinedMs >= relayLimits.examineMs) await this.#examine();
+    const preferred = isIPv6(this.#options.host) ? '::1' : '127.0.0.1';
+    // A program may open its two loopback addresses one after the other, and only this one allows the safe source.
+    if (this.isListening && this.#programHost !== preferred && (await isAccepting(preferred, programPort)))
+      await this.#useHost(preferred);
     if (this.isListening && clock.monotonicMs() - this.#acceptedMs < relayLimits.probeMs) return;
     if (this.isListening && (await isListed(programPort))) return;
-    const host = await loopbackHostOf(programPort, isIPv6(this.#options.host) ? '::1' : '127.0.0.1');
+    const host = await loopbackHostOf(programPort, preferred);
     if (host === undefined) return this.suspend();
-    if (!this.isListening || host !== this.#programHost) this.#sourceOf = await sourcesFor(host);
-    this.#programHost = host;
+    if (!this.isListening || host !== this.#programHost) await this.#useHost(host);
     if (this.isListening || this.#stopped.signal.aborted) return;
     await this.#examine();
     this.#server = await this.#listen(this.#options.host)
@@ -115,6 +118,10 @@ export class Relay {
     const { address } = this.#server.address() as AddressInfo;
     // This warns before the first caller arrives.
     if (address !== '::' && address !== '0.0.0.0') this.#source(address);
+  }
+
+  async #useHost(host: string): Promise<void> {
+    [this.#sourceOf, this.#programHost] = [await sourcesFor(host), host];
   }
 
   #source(reached: string): string {

@@ -296,8 +296,8 @@ it('names an expired instance whose relay may still admit a withdrawn caller', a
   expect((await cluster.attempt('apply', '-f', file, '--timeout', '3s')).stderr).toContain('callers: vat-1');
   run.signal('SIGCONT');
   await cluster.admin('callers', 'vat', '--mode', 'enforce');
-  await run.kill();
-  for (const step of [['--mode', 'open'], ['--remove']]) await cluster.admin('callers', 'vat', ...step, '--force');
+  run.signal('SIGTERM');
+  await run.exitCode;
 });
 
 it('keeps every call through ten renewals and two changes of root', { timeout: longMs }, async () => {
@@ -390,6 +390,8 @@ it('keeps rule and roots after a restore from before them, also for callers with
   );
   await expectNoFailure();
   expect(readFileSync(identityPathsIn(directoryOf('web')).roots, 'utf8')).toBe(roots);
+
+  expect((await cluster.attempt('callers', 'pay', '--withdraw', 'mail')).stderr).toContain('relays keep their own');
 
   // An administrator's rule counts again.
   await stopCalls();

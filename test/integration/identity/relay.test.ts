@@ -258,6 +258,18 @@ it.runIf(process.platform === 'linux').each([
   },
 );
 
+it.runIf(process.platform === 'linux')("changes to the endpoint's family once the program listens there", async () => {
+  const serve = (socket: Socket): void => void socket.end(socket.remoteAddress ?? '');
+  const { listen, plain, program, relay } = await startRelay('report', { serve, host: '127.0.0.5' });
+  program.close();
+  await vi.waitUntil(() => !relay.isListening, waiting);
+  await listen('::1');
+  await vi.waitUntil(() => relay.isListening, waiting);
+  expect(await exchange(plain())).toBe('::1');
+  await listen();
+  await expect.poll(() => exchange(plain())).toBe('127.0.0.5');
+});
+
 it('trusts an intermediate CA in its roots, and not the siblings of that CA', async () => {
   const top = await createCa('offline', Date.now(), 1);
   const [issuer, sibling] = await Promise.all([createIssuer(top, 'a', Date.now()), createIssuer(top, 'b', Date.now())]);

@@ -15,7 +15,6 @@ import {
 import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { CommandBody, StateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { lostRelays } from '../../../src/registry/api/identity/lost-relays.ts';
 import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
 import { missingLimits } from '../../../src/registry/health/missing/limits.ts';
 import { MissingKeeper } from '../../../src/registry/health/missing/missing-keeper.ts';
@@ -55,28 +54,6 @@ function results(term: number, ...updates: MissingUpdate[]): CommandBody {
 }
 
 const ids = ({ state }: Pick<Driver, 'state'>) => Array.from(allMissing(state.table(missingTableName)), ({ id }) => id);
-
-it('names the expired relays that may lack a change, and for longer those that fail-open keeps', () => {
-  const [kept, dropped] = [started(), new Driver()];
-  dropped.raiseLevel(9);
-  const metadata = { 'rollcall-relay': 'loopback' };
-  for (const driver of [kept, dropped]) {
-    expire(driver, 1, { metadata });
-    expire(driver, 2);
-    expire(driver, 3, { metadata });
-    driver.apply(registration(3, { metadata }));
-    driver.apply({ kind: 'deregister', name: nameOf('i3'), incarnation: 0 });
-  }
-  const lostAt = ({ state }: Driver, changedMinutes: number, nowMinutes: number): string[] => {
-    const [last] = state.latestChanges('default', 'web', state.position.revision + 1);
-    const [changedMs = 0, nowMs = 0] = [changedMinutes, nowMinutes].map(
-      (each) => (last?.by?.wallMs ?? NaN) + each * 60_000,
-    );
-    return lostRelays(state, nameOf(''), changedMs, nowMs);
-  };
-  expect([lostAt(dropped, 4, 4), lostAt(dropped, 6, 6), lostAt(dropped, -6, 0)]).toEqual([['i1'], [], []]);
-  expect([lostAt(kept, 60, 60), lostAt(kept, -6, 0)]).toEqual([['i1'], []]);
-});
 
 it('the table of missing instances keeps its format, and survives a restart', () => {
   const driver = started();

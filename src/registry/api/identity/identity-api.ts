@@ -42,7 +42,7 @@ import type {
   SyncRequest,
 } from './identity-types.ts';
 import { Issuing } from './issuing.ts';
-import { lostRelays } from './lost-relays.ts';
+import { LostRelays } from './lost-relays.ts';
 import { Programs } from './programs.ts';
 import { relayedInstances } from './relayed-instances.ts';
 import { rootsAtStake, trustRiskOf } from './root-changes.ts';
@@ -81,12 +81,14 @@ export class IdentityApi {
   readonly programs: Programs;
   readonly sightings: Sightings;
   readonly #options: IdentityApiOptions;
+  readonly #lost: LostRelays;
   #rulesChangedAt = 0;
 
   constructor(options: IdentityApiOptions) {
     this.#options = options;
     this.issuing = new Issuing(options, options.issuerOf ?? (() => 'it has no TLS files'));
-    this.programs = new Programs(options, options.quotas, (root) => this.issuing.issuerOf(root));
+    this.#lost = new LostRelays(options);
+    this.programs = new Programs(options, options.quotas, (root) => this.issuing.issuerOf(root), this.#lost);
     this.sightings = new Sightings(options, this.programs);
   }
 
@@ -109,28 +111,21 @@ export class IdentityApi {
 
   getTrust(caller: Caller): Promise<wire.GetTrustResponse> {
     return this.#run('read', 'GetTrust', trustName, caller, async () => {
-      const { access, clock, replica, view } = this.#options;
+      const { access, replica } = this.#options;
       const header = readHeader(replica, 'linearizable');
       if (!this.#isAvailable) return { header, trust: undefined, revision: 0, uses: [], programs: 0, ...noGaps };
       const { policy: trust, revision = 0, timeMs = 0 } = policyOf(this.#table, 'trust', trustName) ?? {};
-      const { behind, confirmed, programs, silentMembers, uses } = await this.programs.rootUses(
-        trust?.roots ?? [],
-        revision,
-      );
+      const { behind, programs, silentMembers, uses } = await this.programs.rootUses(trust?.roots ?? [], revision);
       const visible = (names: readonly string[], max: number = identityLimits.programsListedMax): string[] =>
         names.filter((name) => access.sees(caller, name.split('/', 2).join('/'))).slice(0, max);
-      const services = [...policiesOf(this.#table, 'callers')];
-      const relays = services.reduce((sum, name) => sum + relayedInstances(view, name).identities.size, 0);
-      const lost = services.flatMap((name) =>
-        lostRelays(replica.state, name, timeMs, clock.wallMs()).map((id) => `${serviceTarget(name)}/${id}`),
-      );
+      const lost = await this.#lost.of([...policiesOf(this.#table, 'callers')], { revision, timeMs });
       const shown = uses.map((use) => ({
         ...use,
         lackingPrograms: visible(use.lackingPrograms),
         dependentPrograms: visible(use.dependentPrograms),
       }));
-      const gaps = { behind: Math.max(behind, relays - confirmed), lostRelays: visible(lost, instancesListedMax) };
-      return { header, trust, revision, uses: shown, programs, silentMembers, ...gaps };
+      const lostRelays = visible(lost, instancesListedMax);
+      return { header, trust, revision, uses: shown, programs, silentMembers, behind, lostRelays };
     });
   }
 
@@ -159,7 +154,7 @@ export class IdentityApi {
 
   getCallers(name: ServiceName, caller: Caller): Promise<wire.GetCallersResponse> {
     return this.#run('read', 'GetCallers', name, caller, async () => {
-      const { access, clock, replica, view } = this.#options;
+      const { access, replica, view } = this.#options;
       const header = readHeader(replica, 'linearizable');
       if (name.service === '' || !this.#isAvailable) {
         const rules = Array.from(policiesOf(this.#table, 'callers'), ({ policy, ...record }) => ({
@@ -172,6 +167,7 @@ export class IdentityApi {
       const record = policyOf(this.#table, 'callers', name);
       const { exposed, identities, unrelayedEndpoints, withoutRelay } = relayedInstances(view, name);
       const { services, ...rest } = await this.sightings.gather(serviceTarget(name), record?.revision, identities.size);
+      const lost = record === undefined ? [] : await this.#lost.of([name], record);
       return {
         header,
         rules: record === undefined ? [] : [{ ...record, rule: record.policy }],
@@ -179,7 +175,7 @@ export class IdentityApi {
         withoutRelay: withoutRelay.slice(0, instancesListedMax),
         exposed: exposed.slice(0, instancesListedMax),
         unrelayedEndpoints: unrelayedEndpoints.slice(0, instancesListedMax),
-        lostRelays: lostRelays(replica.state, name, record?.timeMs ?? 0, clock.wallMs()).slice(0, instancesListedMax),
+        lostRelays: lost.map((each) => each.slice(serviceTarget(name).length + 1)),
         ...rest,
       };
     });

@@ -50,6 +50,8 @@ export interface SyncRequest extends ServiceName {
   readonly callers: readonly SeenCaller[];
   readonly keptRule: GivenRule | undefined;
   readonly keptTls: TlsPolicy | undefined;
+  readonly relay: string;
+  readonly isStopping: boolean;
 }
 
 /** `identity` may be empty, and `callers` may name services. */

@@ -42,6 +42,7 @@ export function parseSyncIdentity(bytes: Uint8Array): SyncRequest {
   const name = nameIn(values);
   checkBytesMax('program', program, identityLimits.programBytesMax);
   if (!/^[ -~]+$/.test(program)) throw invalidField('program', 'must be a name of printable ASCII characters');
+  checkBytesMax('relay', values.relay, identityLimits.relayBytesMax);
   checkBytesMax('failure', failure, identityLimits.failureBytesMax);
   const connected = values.connections.filter((each) => each.values.connections > 0).map((each) => each.values.root);
   const own = ownRoot === '' ? [] : [ownRoot];
@@ -59,6 +60,8 @@ export function parseSyncIdentity(bytes: Uint8Array): SyncRequest {
     callers: values.callers.map(seenCallerOf),
     keptRule: keptRule && ruleOf('kept_rule', keptRule),
     keptTls: keptTls && tlsOf(keptTls),
+    relay: values.relay,
+    isStopping: values.stopping,
   };
 }
 

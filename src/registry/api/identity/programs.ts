@@ -6,18 +6,16 @@ import { type Holding, quotaKeyOf, type Quotas, type SharedQuota } from '../../.
 import { rootIdOf } from '../../../domain/security/chains.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RootUse } from '../../../gen/responses.ts';
-import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
 import type { Caller } from '../types.ts';
 import type { IdentityParts, IssuerOf, SyncRequest } from './identity-types.ts';
-import { relayedInstances } from './relayed-instances.ts';
+import type { LostRelays } from './lost-relays.ts';
 
 /** The last report of a program with an identity. */
 export interface Program extends Pick<SyncRequest, 'expiresMs' | 'failure' | 'program' | 'roots' | 'usedRoots'> {
   /** `namespace/service`. */
   readonly target: string;
-  readonly name: ServiceName;
   /** The revision of its last response, and of the one before, which it has therefore applied. */
   readonly sentRevision: number;
   readonly confirmedRevision: number;
@@ -34,14 +32,6 @@ export interface RootUses {
   readonly silentMembers: readonly string[];
   /** The ids of some further roots that programs depend on. */
   readonly otherRoots: readonly string[];
-}
-
-/** Of a revision. */
-interface Confirmations {
-  /** Programs that report, and lack it. */
-  readonly behind: number;
-  /** Registered relays that have it. */
-  readonly confirmed: number;
 }
 
 const { programsListedMax } = identityLimits;
@@ -73,12 +63,14 @@ const settledMs = 30_000;
 export class Programs {
   readonly #parts: IdentityParts;
   readonly #quota: SharedQuota;
+  readonly #relays: LostRelays;
   /** The oldest report first. */
   readonly #byKey = new Map<string, Program>();
 
   /** @param issuerOf Of this member. */
-  constructor(parts: IdentityParts, quotas: Quotas, issuerOf: IssuerOf) {
+  constructor(parts: IdentityParts, quotas: Quotas, issuerOf: IssuerOf, relays: LostRelays) {
     this.#parts = parts;
+    this.#relays = relays;
     this.#quota = quotas.create('identity_programs', identityLimits.programsMax);
     const startMs = parts.clock.monotonicMs();
     parts.replica.onQuery('root-uses', async (_from, bytes) => {
@@ -88,11 +80,12 @@ export class Programs {
         ...useOf(root, all),
         issuers: typeof issuerOf(root) === 'string' ? [] : [parts.replica.memberId],
       }));
-      const used = new Set(all.flatMap(({ usedRoots }) => usedRoots));
+      // Programs with the certificates of another issuer name no roots that they trust.
+      const used = new Set(all.flatMap((each) => (each.roots.length > 0 ? each.usedRoots : [])));
       return messages.response.encode({
         uses,
         otherRoots: [...used].filter((root) => !uses.some(({ id }) => id === root)).slice(0, rootsMax),
-        ...this.confirmations(all, revision),
+        behind: all.filter(({ confirmedRevision }) => confirmedRevision < revision).length,
         programs: all.length,
         settled: parts.clock.monotonicMs() - startMs >= settledMs,
       });
@@ -109,15 +102,6 @@ export class Programs {
     return [...this.#byKey.values()].filter(({ untilMs }) => untilMs > nowMs);
   }
 
-  confirmations(programs: readonly Program[], revision: number): Confirmations {
-    const current = programs.filter(({ confirmedRevision }) => confirmedRevision >= revision);
-    // Another program of the service, such as a job, must not stand in for a silent relay.
-    const relays = current.filter(({ name, program }) =>
-      relayedInstances(this.#parts.view, name).identities.has(program),
-    );
-    return { behind: programs.length - current.length, confirmed: relays.length };
-  }
-
   note(request: SyncRequest, caller: Caller): void {
     this.#forgetStopped();
     const key = keyOf(request, caller);
@@ -130,9 +114,9 @@ export class Programs {
       sentRevision: this.#parts.replica.state.position.revision,
       confirmedRevision: last?.sentRevision ?? 0,
     };
+    this.#relays.note(request, revisions.confirmedRevision, this.#untilMs);
     this.#store(key, {
       target: serviceTarget(request),
-      name: { namespace: request.namespace, service: request.service },
       program,
       expiresMs,
       failure,
@@ -151,7 +135,7 @@ export class Programs {
   }
 
   /** Of the whole cluster. @param roots PEM. */
-  async rootUses(roots: readonly string[], revision: number = 0): Promise<Confirmations & RootUses> {
+  async rootUses(roots: readonly string[], revision: number = 0): Promise<RootUses & { readonly behind: number }> {
     const query = { roots: roots.slice(0, rootsMax), addedRoots: roots.slice(rootsMax), revision };
     const responses = await requestAll(this.#parts.replica, 'root-uses', messages, query);
     const given = responses.flatMap(({ response }) => response ?? []);
@@ -174,14 +158,17 @@ export class Programs {
       silentMembers,
       otherRoots: [...new Set(given.flatMap(({ otherRoots }) => otherRoots))],
       behind: sum(given.map(({ behind }) => behind)),
-      confirmed: sum(given.map(({ confirmed = Infinity }) => confirmed)),
       isSettled: given.every(({ settled }) => settled),
     };
   }
 
   #store(key: string, program: Omit<Program, 'untilMs'>): void {
     this.#byKey.delete(key);
-    this.#byKey.set(key, { ...program, untilMs: this.#parts.clock.monotonicMs() + missedReportsMax * this.nextMs });
+    this.#byKey.set(key, { ...program, untilMs: this.#untilMs });
+  }
+
+  get #untilMs(): number {
+    return this.#parts.clock.monotonicMs() + missedReportsMax * this.nextMs;
   }
 
   #forgetStopped(): void {

@@ -58,8 +58,9 @@ export class Sightings {
       const { revision, target } = messages.query.decode(bytes);
       if (target === '') return messages.response.encode({ services: this.#fitting(), behind: 0, confirmed: 0 });
       const own = programs.all().filter((each) => each.target === target);
+      const behind = own.filter(({ confirmedRevision }) => confirmedRevision < revision).length;
       const services = [{ target, seen: this.#services.get(target)?.callers ?? [] }];
-      return messages.response.encode({ services, ...programs.confirmations(own, revision) });
+      return messages.response.encode({ services, behind, confirmed: own.length - behind });
     });
   }
 
