@@ -4,7 +4,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Lock } from '../../client/locks/lock-types.ts';
 import { objectText } from '../../domain/applied.ts';
-import type { CliContext } from '../context.ts';
+import { type CliContext, clockOf } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { untilConfirmed } from '../identity/guarded-change.ts';
 import { applyLimits } from '../registry/apply-limits.ts';
@@ -15,6 +15,8 @@ import { Permissions } from './permissions.ts';
 import { isWrite, type Job, type Plan, planOf } from './plan.ts';
 import { printReport } from './report.ts';
 import { isChange, type Step } from './steps.ts';
+
+const settledRuleMs = 15 * 60_000;
 
 export interface ReconcileFlags {
   readonly source?: string;
@@ -132,13 +134,16 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
 }
 
 /** Also unchanged rules, since the run that has stored one may have failed here. */
-async function checkConfirmed({ client, force }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
+async function checkConfirmed({ client }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
   const enforced = steps.filter(({ outcome, policy }) => outcome !== 'blocked' && policy?.callers?.mode === 'enforce');
   await mapConcurrently(enforced, async (step) => {
     const name = { namespace: step.namespace, service: step.name };
-    const { error } = await untilConfirmed(context, force ? { force } : {}, true, () =>
-      client.access.identities.callers(name),
-    );
+    const { error } = await untilConfirmed(context, {}, true, async () => {
+      const read = await client.access.identities.callers(name);
+      // Programs that have just started count as behind, and a deployment may start one after the other.
+      const isSettled = clockOf(context).wallMs() - (read.rules[0]?.timeMs ?? 0) > settledRuleMs;
+      return isSettled ? { ...read, behind: 0 } : read;
+    });
     if (error !== undefined)
       throw new CliError(error.exitCode, `${objectText(step)}: ${error.message}`, error.hint, error);
   });
