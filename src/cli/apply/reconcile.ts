@@ -6,7 +6,7 @@ import type { Lock } from '../../client/locks/lock-types.ts';
 import { objectText } from '../../domain/applied.ts';
 import { type CliContext, clockOf } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import { untilConfirmed } from '../identity/guarded-change.ts';
+import { untilConfirmed, warnOfOlderMembers } from '../identity/guarded-change.ts';
 import { applyLimits } from '../registry/apply-limits.ts';
 import { mapConcurrently } from './batches.ts';
 import type { Declarations } from './declarations.ts';
@@ -136,6 +136,7 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
 /** Also unchanged rules, since the run that has stored one may have failed here. */
 async function checkConfirmed({ client }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
   const enforced = steps.filter(({ outcome, policy }) => outcome !== 'blocked' && policy?.callers?.mode === 'enforce');
+  if (enforced.some(isChange)) await warnOfOlderMembers(client, context);
   await mapConcurrently(enforced, async (step) => {
     const name = { namespace: step.namespace, service: step.name };
     const { error } = await untilConfirmed(context, {}, true, async () => {

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { IdentityOrders } from '../../client/admin/identity-orders.ts';
+import type { RollcallClient } from '../../client/client.ts';
 import { type CallerMode, callerModes, type CallerRule } from '../../domain/security/caller-rule.ts';
 import { callerText, type NamedService } from '../../domain/security/spiffe-id.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
@@ -7,7 +7,14 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { checkGivenService } from '../registry/instance-options.ts';
 import { collecting, single } from '../values.ts';
 import { showCallers, showProposal, showRules } from './callers-text.ts';
-import { type ChangeFlags, changeOf, untilConfirmed, untilSafe, withChangeOptions } from './guarded-change.ts';
+import {
+  type ChangeFlags,
+  changeOf,
+  untilConfirmed,
+  untilSafe,
+  warnOfOlderMembers,
+  withChangeOptions,
+} from './guarded-change.ts';
 
 const help = `
 Modes:
@@ -70,7 +77,7 @@ export function addCallersCommand(program: Command, io: CliIo): void {
       const name = { namespace: context.namespace, service: service ?? '' };
       await withRetryNotices(context, async (client) => {
         const orders = client.access.identities;
-        if (isChange) return change(orders, context, name, flags);
+        if (isChange) return change(client, context, name, flags);
         const read = await orders.callers(name);
         if (service === undefined) await showRules(context, read);
         else if (propose) await showProposal(client, context, name, read);
@@ -81,11 +88,12 @@ export function addCallersCommand(program: Command, io: CliIo): void {
 
 /** Resolves once the relays have the rule. */
 async function change(
-  orders: IdentityOrders,
+  client: RollcallClient,
   context: CliContext,
   name: NamedService,
   flags: CallersFlags,
 ): Promise<void> {
+  const orders = client.access.identities;
   await untilSafe(context, flags, async () => {
     const {
       header,
@@ -105,6 +113,7 @@ async function change(
     context.output.message(
       `in the mode ${mode}, relays still admit every caller; the list applies from --mode enforce`,
     );
+  if (isWithdrawal) await warnOfOlderMembers(client, context);
   if (error !== undefined) throw error;
 }
 

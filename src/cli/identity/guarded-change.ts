@@ -3,9 +3,12 @@ import { type Command, Option } from 'commander';
 import { counted } from '../../base/text/quantities.ts';
 import type { CallersRead } from '../../client/admin/identity-orders.ts';
 import { ClientError } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
 import { pause } from '../../client/connection/backoff.ts';
+import { levelAllows } from '../../domain/feature-levels.ts';
 import { type CliContext, clockOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { unlessRejected } from '../registry/unknown-names.ts';
 import { durationOption } from '../values.ts';
 
 export interface ChangeFlags {
@@ -56,13 +59,22 @@ export async function untilConfirmed<Read extends Gaps>(
   }
 }
 
+/** Call it after a withdrawal. */
+export async function warnOfOlderMembers(client: RollcallClient, { output }: CliContext): Promise<void> {
+  const status = await unlessRejected(client.status());
+  if (status !== undefined && !levelAllows(status.featureLevel, 'relay-reports'))
+    output.message(
+      'warning: until all members are upgraded, a relay that is cut off may go unnoticed, and keep its rule',
+    );
+}
+
 function unconfirmed(behind: number, lost: readonly string[]): CliError | undefined {
   if (behind + lost.length === 0) return undefined;
   const [why, hint] =
     lost.length > 0
       ? [
           `these instances have lost contact with the members, and may still admit the former callers: ${lost.join(', ')}`,
-          'stop or reconnect them; if they have stopped already, nothing is left to do',
+          'stop or reconnect them; `rollcall callers SERVICE` and `rollcall roots` name them until they confirm, or count as stopped',
         ]
       : [
           `${counted(behind, 'program')} did not confirm it`,

@@ -9,7 +9,14 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
 import { formatDuration, parseLongDuration } from '../values.ts';
-import { type ChangeFlags, changeOf, untilConfirmed, untilSafe, withChangeOptions } from './guarded-change.ts';
+import {
+  type ChangeFlags,
+  changeOf,
+  untilConfirmed,
+  untilSafe,
+  warnOfOlderMembers,
+  withChangeOptions,
+} from './guarded-change.ts';
 
 type Edited = Omit<Trust, 'clusterId'>;
 
@@ -165,6 +172,7 @@ async function change(context: CliContext, flags: ChangeFlags, edit: (read: Trus
     });
     // The guards of the next step wait for the other changes.
     if (!isWithdrawal) return { read: await orders.trust(), error: undefined };
+    await warnOfOlderMembers(client, context);
     return untilConfirmed(context, flags, true, async () => {
       const trust = await orders.trust();
       // A silent member stands for its programs.
@@ -175,7 +183,8 @@ async function change(context: CliContext, flags: ChangeFlags, edit: (read: Trus
   if (error !== undefined) throw error;
 }
 
-async function show({ output }: CliContext, { programs, silentMembers, trust, uses }: TrustRead): Promise<void> {
+async function show({ output }: CliContext, read: TrustRead): Promise<void> {
+  const { lostRelays, programs, silentMembers, trust, uses } = read;
   const { domain = '', lifetimeMs = 0 } = trust ?? {};
   if (output.format === 'json') {
     const roots = uses.map((use, i) => ({ ...use, signs: i === 0, certificate: trust?.roots[i] ?? '' }));
@@ -197,5 +206,6 @@ async function show({ output }: CliContext, { programs, silentMembers, trust, us
   );
   if (uses[0]?.issuers.length === 0)
     output.message('no member can issue certificates: copy issuer.pem beside the certificate of each voter');
+  if (lostRelays.length > 0) output.message(`silent instances that may have former roots: ${lostRelays.join(', ')}`);
   for (const member of silentMembers) output.message(`member ${member} does not respond: its programs are missing`);
 }

@@ -19,6 +19,7 @@ const reports = {
   uses: [use, use],
   programs: 0,
   isSettled: true,
+  lost: [] as string[],
   otherRoots: [] as string[],
   silentMembers: [] as string[],
 };
@@ -31,6 +32,15 @@ it.each([{ isSettled: false }, { silentMembers: ['n2'] }])('only adds a root whi
     expect(riskOf(trustOf(old, next), changed)).toBeUndefined();
     expect(riskOf(trustOf(old, next), changed, gap)).toMatch(/have reported yet|are unknown: n2/);
   }
+});
+
+it('does not sign with a root that a lost relay may lack', () => {
+  const riskOf = (changed: TrustPolicy) =>
+    trustRiskOf(trustOf(old, next), changed, { ...reports, lost: ['p1'] }, Date.now());
+  expect([riskOf(trustOf(next, old)), riskOf(trustOf(old))]).toEqual([
+    expect.stringMatching(/lost contact.*p1/),
+    undefined,
+  ]);
 });
 
 const [removed, current] = [

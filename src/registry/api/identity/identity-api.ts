@@ -145,7 +145,8 @@ export class IdentityApi {
       }
       if (!request.force) {
         const uses = await this.programs.rootUses(rootsAtStake(present?.policy, policy));
-        rejectRisk(trustRiskOf(present?.policy, policy, uses, clock.wallMs()));
+        const lost = present === undefined ? [] : await this.#lost.of([...policiesOf(this.#table, 'callers')], present);
+        rejectRisk(trustRiskOf(present?.policy, policy, { ...uses, lost }, clock.wallMs()));
       }
       const write = { method: 'SetTrust', ...trustName, policy, revision, reason: request.reason, caller } as const;
       return { header: writeHeader(replica, await this.#write(write)) };

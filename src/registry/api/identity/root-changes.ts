@@ -15,7 +15,7 @@ export function rootsAtStake(present: TrustPolicy | undefined, next: TrustPolicy
 export function trustRiskOf(
   present: TrustPolicy | undefined,
   next: TrustPolicy,
-  { isSettled, otherRoots, silentMembers, uses }: RootUses,
+  { isSettled, lost, otherRoots, silentMembers, uses }: RootUses & { readonly lost: readonly string[] },
   nowMs: number,
 ): string | undefined {
   const [first = ''] = next.roots;
@@ -48,6 +48,8 @@ export function trustRiskOf(
       return 'no program trusts the new first root yet; add it as a further root, and use it afterwards';
     if (issuers.length === 0) return `no member has an issuer of the root ${id}; copy issuer.pem to each voter`;
     if (lacking > 0) return `these programs do not trust the root ${id} yet: ${lackers}; wait for them`;
+    if (lost.length > 0)
+      return `these instances have lost contact, and may not trust the root ${id}: ${someOf(lost)}; stop or reconnect them`;
   }
   if (isTakeOver && otherRoots.length > 0)
     return `programs still use the root ${someOf(otherRoots)}; add it with \`rollcall roots add\``;
