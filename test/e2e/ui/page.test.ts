@@ -434,7 +434,7 @@ describe('the page', () => {
     await page.getByRole('region', { name: 'History' }).getByText('registered').waitFor();
     expect(await page.getByRole('button', { name: '…' }).count()).toBe(0);
     await open('access', 1);
-    await expectText('token:reader has no right to admin');
+    await expectText('token:reader has no right to read role:*');
     await page.goto(`${url(1)}/ui/#/configuration`);
     await expectText('token:reader has no right to read');
     await page.goto(`${url(1)}/ui/#/configuration/default/web%2Fnginx.conf`);
