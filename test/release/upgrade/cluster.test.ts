@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { supportedLevels } from '../../../src/domain/feature-levels.ts';
+import { featureLevels, supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
@@ -95,14 +95,20 @@ function startWriter(client: RollcallClient) {
 }
 
 /** This build's commands must work at an upgraded member, before the level has risen. */
-async function expectNewCommands(server: string, file: string, reads: readonly string[]): Promise<void> {
+async function expectNewCommands(server: string, file: string, reads: readonly string[], level: number): Promise<void> {
   const run = (line: string) => runCommand(['--server', server, '--timeout', '2m', ...line.split(' ')], waitMs);
   for (const line of [...reads, 'namespaces', 'services -A', 'policy bulk', 'callers', 'roots', 'hosts'])
     await run(line);
   expect(await run('dump')).toContain('load-0');
   writeFileSync(file, 'instances: [{ service: mixed, id: a, endpoints: ["main=http://127.0.0.1:1"] }]');
-  await expect(run(`apply -f ${file} --source git`)).rejects.toThrow('source: needs feature level 10');
   await run(`apply -f ${file}`);
+  if (level >= featureLevels['applied-records']) {
+    // The members of both versions exchange the reports of their relays.
+    await run('callers unused --mode enforce --allow web,bulk');
+    await run('callers unused --withdraw web');
+    return;
+  }
+  await expect(run(`apply -f ${file} --source git`)).rejects.toThrow('source: needs feature level 10');
   const role = 'roles: [{ name: mixed, allow: [identify=mixed], for: [cert:mixed] }]';
   for (const text of ['policies: [{ service: mixed, warmUp: 30s }]', ...(reads.includes('role list') ? [role] : [])]) {
     writeFileSync(file, text);
@@ -166,7 +172,7 @@ it.each(releases)(
     }
     expect(await read()).toMatchObject(before);
     await consul?.expectKept();
-    await expectNewCommands(cluster.clientAddresses[0] ?? '', join(directory, 'apply.yaml'), reads);
+    await expectNewCommands(cluster.clientAddresses[0] ?? '', join(directory, 'apply.yaml'), reads, level);
     await reach(level);
     await restart('c', 'SIGTERM', launcher);
     await reach(supportedLevels.max);
