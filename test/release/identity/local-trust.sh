@@ -9,7 +9,10 @@ PATH="$(echo /usr/lib/postgresql/*/bin):$PATH"
 as_postgres=(setpriv --reuid postgres --regid postgres --clear-groups)
 
 wait_for() {
-  for _ in $(seq 600); do "$@" &>/dev/null && return || sleep 0.1; done
+  for _ in $(seq 600); do
+    if "$@" &>/dev/null; then return; fi
+    sleep 0.1
+  done
   echo "timed out: $*" && tail ./*.log && exit 1
 }
 
