@@ -9,7 +9,7 @@ export const identityFaults: Readonly<Record<string, Fault>> = {
     causes: {
       'issuer-unusable': /member c cannot issue.*no issuer\.pem/,
       'identity-not-renewed': /pay is not renewed, and it expires in .*pay-1: its disk is full/,
-      'callers-rejected': /1 service \(not on the list\)/,
+      'callers-rejected': /web \(not on the list\)/,
       'instances-unprotected': /no relay.*pay-1/,
       'rule-restored': /callers of pay comes from before a restore/,
     },
