@@ -8,6 +8,7 @@ import { syncNamespace } from '../../domain/sync-status.ts';
 import { permissionWarnings } from '../access/preview-permissions.ts';
 import { type CliContext, type CliIo, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { unlessRejected } from '../registry/unknown-names.ts';
 
 export const takeOverText = 'take over copies that another Rollcall cluster made';
 
@@ -55,10 +56,7 @@ export async function obstaclesOf(
 ): Promise<readonly string[]> {
   if (!isDryRun) return [];
   const { name, namespace } = config;
-  const { locks } = await client.listLocks({ namespace: syncNamespace, signal }).catch((error: unknown) => {
-    if (error instanceof ClientError && error.reason === 'PERMISSION_DENIED') return { locks: [] };
-    throw error;
-  });
+  const { locks = [] } = (await unlessRejected(client.listLocks({ namespace: syncNamespace, signal }))) ?? {};
   const instances = changed.map(({ id, service }) => ({ kind: 'instance', namespace, name: `${service}/${id}` }));
   return [
     ...(locks.some((lock) => lock.name === name) ? [`the real run would fail: ${runningText(name)}`] : []),
