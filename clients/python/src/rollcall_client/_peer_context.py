@@ -15,7 +15,8 @@ def shared_context(certificate: str, key: str, roots: str, alpn: str) -> ssl.SSL
     kind: Any = next(each for each in ssl.SSLContext.__mro__ if "truststore" not in each.__module__)
     context: ssl.SSLContext = kind(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.sslobject_class = False, _Connection
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # cert-manager's roots may be intermediate CAs.
+    # cert-manager's roots may be intermediate CAs. Once the class is replaced, its own setter calls itself for ever.
+    kind.__mro__[-2].verify_flags.__set__(context, context.verify_flags | ssl.VERIFY_X509_PARTIAL_CHAIN)
     context.load_verify_locations(cadata=roots)
     context.load_cert_chain(certificate, key, password="")  # The empty password keeps OpenSSL from prompting.
     if alpn:
