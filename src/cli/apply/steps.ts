@@ -25,7 +25,7 @@ export interface Ownership {
   readonly others: ReadonlyMap<string, readonly AppliedRecord[]>;
   /** Those in which the files declare objects. */
   readonly namespaces: ReadonlySet<string>;
-  /** Undefined: the caller only reads, so it previews the run of whoever has applied each object. */
+  /** Undefined: the caller only reads, so it previews the run of the identity that applied each object. */
   readonly identity: string | undefined;
   /** By `objectText`: dropped objects that another identity has recorded, and that the caller may not change. */
   readonly forbidden: ReadonlySet<string>;
