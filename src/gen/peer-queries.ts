@@ -867,6 +867,7 @@ export interface RootUsesResponse {
   readonly settled: boolean;
   readonly otherRoots: readonly string[];
   readonly behind: number;
+  readonly confirmed: number;
 }
 
 export function writeRootUsesResponse(writer: WireWriter, message: RootUsesResponse): void {
@@ -875,6 +876,7 @@ export function writeRootUsesResponse(writer: WireWriter, message: RootUsesRespo
   writer.bool(3, message.settled);
   for (const item of message.otherRoots) writer.stringPresent(4, item);
   writer.uint(5, message.behind);
+  writer.uint(6, message.confirmed);
 }
 
 export function readRootUsesResponse(reader: WireReader, max: Readonly<Record<'uses' | 'otherRoots' | 'issuers' | 'lackingPrograms' | 'dependentPrograms', number>>): RootUsesResponse {
@@ -883,6 +885,7 @@ export function readRootUsesResponse(reader: WireReader, max: Readonly<Record<'u
   let $settled: RootUsesResponse['settled'] = false;
   const $otherRoots: RootUsesResponse['otherRoots'][number][] = [];
   let $behind: RootUsesResponse['behind'] = 0;
+  let $confirmed: RootUsesResponse['confirmed'] = 0;
   while (reader.next()) {
     switch (reader.field) {
       case 1: if ($uses.push(readRootUse(reader.message(), max)) > max.uses) throw new WireError('too many uses', reader.offset); break;
@@ -890,10 +893,11 @@ export function readRootUsesResponse(reader: WireReader, max: Readonly<Record<'u
       case 3: $settled = reader.bool(); break;
       case 4: if ($otherRoots.push(reader.string()) > max.otherRoots) throw new WireError('too many otherRoots', reader.offset); break;
       case 5: $behind = reader.uint(); break;
+      case 6: $confirmed = reader.uint(); break;
       default: reader.skip();
     }
   }
-  return { uses: $uses, programs: $programs, settled: $settled, otherRoots: $otherRoots, behind: $behind };
+  return { uses: $uses, programs: $programs, settled: $settled, otherRoots: $otherRoots, behind: $behind, confirmed: $confirmed };
 }
 
 export interface RelayReportsRequest {

@@ -6,6 +6,7 @@ import { ClientError } from '../client/client-error.ts';
 import { pause } from '../client/connection/backoff.ts';
 import { IdentityFiles, type IdentityPaths, type IdentitySet } from '../client/identity/identity-files.ts';
 import { identityLimits } from '../domain/limits/identity-limits.ts';
+import { programNameOf } from '../domain/security/relays.ts';
 import { type CallerRule, heldAfter } from '../domain/security/caller-rule.ts';
 import { rootIdOf } from '../domain/security/chains.ts';
 import { type NamedService, spiffeIdOf } from '../domain/security/spiffe-id.ts';
@@ -218,7 +219,7 @@ export class IdentityKeeper {
     const isKept = relayed !== undefined && rule?.clusterId !== this.#clusterId;
     return {
       ...name,
-      program: program.replace(/[^ -~]/g, '?').slice(0, identityLimits.programBytesMax),
+      program: programNameOf(program),
       expiryTimeMs: Math.max(0, set?.expiresMs ?? 0),
       failure: (this.#failure || this.#foreignFailure(set))
         .replace(/[^ -~]/g, '?')

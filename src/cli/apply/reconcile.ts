@@ -143,7 +143,7 @@ async function checkConfirmed({ client }: Job, context: CliContext, steps: reado
       const read = await client.access.identities.callers(name);
       // Programs that have just started count as behind, and a deployment may start one after the other.
       const isSettled = clockOf(context).wallMs() - (read.rules[0]?.timeMs ?? 0) > settledRuleMs;
-      return isSettled ? { ...read, behind: 0 } : read;
+      return isSettled && !isChange(step) ? { ...read, behind: 0 } : read;
     });
     if (error !== undefined)
       throw new CliError(error.exitCode, `${objectText(step)}: ${error.message}`, error.hint, error);

@@ -37,11 +37,14 @@ export async function checkSecret(
   { isPiped, nextKey, secret, value }: Write,
 ): Promise<string[]> {
   if (value.length > 0 && secret !== true) return [];
-  const read = async (name: string): Promise<Value | undefined> =>
-    (await unlessRejected(client.config.get(name, { namespace })))?.entry;
+  const read = (name: string): Promise<{ readonly entry?: Value | undefined } | undefined> =>
+    unlessRejected(client.config.get(name, { namespace }));
   const next = nextKey === undefined ? undefined : await read(nextKey);
-  const before = next?.secret === true ? next : await read(key);
-  if (isPiped && value.length === 0 && before?.secret === true && before.value.length > 0) {
+  const found = next?.entry?.secret === true ? next : await read(key);
+  const before = found?.entry;
+  // A pipeline may have the permission to write a secret, but not to read it.
+  const mayHaveSecret = found === undefined ? secret === true : before?.secret === true && before.value.length > 0;
+  if (isPiped && value.length === 0 && mayHaveSecret) {
     const hint = 'check the command before the pipe; to empty the secret on purpose, give "" as the value';
     throw new CliError(exitCodes.usage, `standard input is empty, so the secret ${key} keeps its value`, hint, {
       field: 'value',

@@ -160,10 +160,11 @@ function split(read: TrustRead, id: string): { trust: Trust; root: string; other
   });
 }
 
-async function change(context: CliContext, flags: ChangeFlags, edit: (read: TrustRead) => Edited): Promise<void> {
+async function change(context: CliContext, flags: AddFlags, edit: (read: TrustRead) => Edited): Promise<void> {
   const { error, read } = await withRetryNotices(context, async (client) => {
     const orders: IdentityOrders = client.access.identities;
-    let isWithdrawal = false;
+    // The run that has stored the replacement may have ended without confirmation.
+    let isWithdrawal = flags.replace === true;
     await untilSafe(context, flags, async () => {
       const present = await orders.trust();
       const { domain, lifetimeMs, roots } = edit(present);

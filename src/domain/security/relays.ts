@@ -1,3 +1,5 @@
+import { identityLimits } from '../limits/identity-limits.ts';
+
 /** In the order of rollcall.v1.Proof, from 1. Stored on disk: append only. */
 export const proofs = ['identity', 'plaintext', 'no_certificate', 'expired', 'untrusted'] as const;
 
@@ -16,6 +18,11 @@ export interface SeenCaller {
 
 export function seenKeyOf({ name, proof }: Pick<SeenCaller, 'name' | 'proof'>): string {
   return `${proof} ${name}`;
+}
+
+/** How a program's reports name it. For `rollcall run`, `id` is that of its instance. */
+export function programNameOf(id: string): string {
+  return id.replace(/[^ -~]/g, '?').slice(0, identityLimits.programBytesMax);
 }
 
 /** Names a relay by the first endpoint of its instance. A later relay at that address has replaced it. */

@@ -23,6 +23,7 @@ export interface RelayOptions extends Omit<ConnectionOptions, 'onProgram' | 'pro
 }
 
 const backlog = 4_096;
+const bothAddressesMs = 3 * relayLimits.probeMs;
 
 /** Stands in front of one port of a program. It listens only while the program does, so that it hides no fault. */
 export class Relay {
@@ -34,6 +35,7 @@ export class Relay {
   #sourceOf: SourceOf = (reached) => reached;
   readonly #warnings = new Set<string>();
   #acceptedMs = Number.NEGATIVE_INFINITY;
+  #listenedMs = 0;
   #examinedMs = Number.NEGATIVE_INFINITY;
   #obstacle = '';
 
@@ -93,7 +95,9 @@ export class Relay {
     if (this.isListening && clock.monotonicMs() - this.#examinedMs >= relayLimits.examineMs) await this.#examine();
     const preferred = isIPv6(this.#options.host) ? '::1' : '127.0.0.1';
     // A program may open its two loopback addresses one after the other, and only this one allows the safe source.
-    if (this.isListening && this.#programHost !== preferred && (await isAccepting(preferred, programPort)))
+    // Whatever listens there much later is another program.
+    const isNew = this.isListening && clock.monotonicMs() - this.#listenedMs < bothAddressesMs;
+    if (isNew && this.#programHost !== preferred && (await isAccepting(preferred, programPort)))
       await this.#useHost(preferred);
     if (this.isListening && clock.monotonicMs() - this.#acceptedMs < relayLimits.probeMs) return;
     if (this.isListening && (await isListed(programPort))) return;
@@ -115,6 +119,7 @@ export class Relay {
             : 'give the endpoint and the program different ports, and stop what else listens there';
         throw new IdentityError(`the relay cannot listen on ${own}:${port} (${code})`, hint);
       });
+    this.#listenedMs = clock.monotonicMs();
     const { address } = this.#server.address() as AddressInfo;
     // This warns before the first caller arrives.
     if (address !== '::' && address !== '0.0.0.0') this.#source(address);

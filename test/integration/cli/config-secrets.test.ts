@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { planSteps, writeKeys } from '../../../src/cli/config/config-import.ts';
 import { startRelease } from '../../../src/cli/config/config-release-command.ts';
+import { checkSecret } from '../../../src/cli/config/secret-warnings.ts';
+import type { CliContext } from '../../../src/cli/context.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
@@ -98,6 +100,15 @@ it('keeps a secret if standard input is empty, and warns of any other empty secr
     await config('', 'set', 'new', '-', '--secret'),
   ])
     expect(result).toMatchObject({ exitCode: 0, stderr: expect.stringMatching(/warning: .* secret \w+ is empty/) });
+});
+
+it('keeps a secret from an empty standard input if the command may not read it', async () => {
+  const get = () => Promise.reject(new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right to read'));
+  const writer = { config: { get } } as unknown as RollcallClient;
+  const write = { value: Buffer.alloc(0), secret: true, isPiped: true };
+  await expect(checkSecret(writer, { namespace: 'default' } as CliContext, 'pw', write)).rejects.toThrow(
+    'keeps its value',
+  );
 });
 
 it('warns that the plain versions of a new secret stay readable', async () => {

@@ -5,12 +5,14 @@ import { networkInterfaces } from 'node:os';
 import { buffer, text } from 'node:stream/consumers';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import type { Clock } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { IdentityFiles } from '../../../src/client/identity/identity-files.ts';
 import type { CallerMode } from '../../../src/domain/security/caller-rule.ts';
 import { relayLimits } from '../../../src/identity/relay/limits.ts';
 import { Relay } from '../../../src/identity/relay/relay.ts';
 import { createCa, createIssuer, type Issued } from '../../../src/server/certificate-authority.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { freePortRange } from '../../kit/processes/free-ports.ts';
 import { certificateOf, IdentityDirectory, idOf, newRoot, rootOfDomain } from '../../kit/support/client/identities.ts';
 
@@ -28,8 +30,8 @@ const echo = (socket: Socket): void => void socket.pipe(socket);
 async function startRelay(
   mode: CallerMode,
   { protocol = 'http', serve = echo, relays = 1, host = '127.0.0.1', isFromLoopback = false } = {},
+  clock: Clock = new SystemClock(),
 ) {
-  const clock = new SystemClock();
   const directory = new IdentityDirectory().write(pay, root);
   const files = new IdentityFiles({ paths: directory.paths, clock, warn: () => undefined });
   const [port, programPort] = await Promise.all([freePortRange(1), freePortRange(1)]);
@@ -258,16 +260,26 @@ it.runIf(process.platform === 'linux').each([
   },
 );
 
-it.runIf(process.platform === 'linux')("changes to the endpoint's family once the program listens there", async () => {
+it.runIf(process.platform === 'linux').each([
+  ["changes to the endpoint's family if the program soon listens there too", 1, '127.0.0.5'],
+  ['ignores what listens on the other loopback address much later', 60, '::1'],
+])('%s', async (_title, seconds, source) => {
   const serve = (socket: Socket): void => void socket.end(socket.remoteAddress ?? '');
-  const { listen, plain, program, relay } = await startRelay('report', { serve, host: '127.0.0.5' });
+  const clock = new ManualClock();
+  const { listen, plain, program, relay } = await startRelay('report', { serve, host: '127.0.0.5' }, clock);
+  const idleTimers = clock.pendingCount;
+  const look = async (ms: number): Promise<void> => {
+    clock.advance(ms);
+    await expect.poll(() => clock.pendingCount).toBe(idleTimers);
+  };
   program.close();
-  await vi.waitUntil(() => !relay.isListening, waiting);
+  await look(relayLimits.probeMs);
   await listen('::1');
-  await vi.waitUntil(() => relay.isListening, waiting);
-  expect(await exchange(plain())).toBe('::1');
+  await look(relayLimits.probeClosedMs);
+  expect(relay.programHost).toBe('::1');
   await listen();
-  await expect.poll(() => exchange(plain())).toBe('127.0.0.5');
+  await look(seconds * 1_000);
+  expect(await exchange(plain())).toBe(source);
 });
 
 it('trusts an intermediate CA in its roots, and not the siblings of that CA', async () => {

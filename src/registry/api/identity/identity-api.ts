@@ -111,14 +111,19 @@ export class IdentityApi {
 
   getTrust(caller: Caller): Promise<wire.GetTrustResponse> {
     return this.#run('read', 'GetTrust', trustName, caller, async () => {
-      const { access, replica } = this.#options;
+      const { access, replica, view } = this.#options;
       const header = readHeader(replica, 'linearizable');
       if (!this.#isAvailable) return { header, trust: undefined, revision: 0, uses: [], programs: 0, ...noGaps };
       const { policy: trust, revision = 0, timeMs = 0 } = policyOf(this.#table, 'trust', trustName) ?? {};
-      const { behind, programs, silentMembers, uses } = await this.programs.rootUses(trust?.roots ?? [], revision);
+      const { programs, silentMembers, uses, ...reports } = await this.programs.rootUses(trust?.roots ?? [], revision);
       const visible = (names: readonly string[], max: number = identityLimits.programsListedMax): string[] =>
         names.filter((name) => access.sees(caller, name.split('/', 2).join('/'))).slice(0, max);
-      const lost = await this.#lost.of([...policiesOf(this.#table, 'callers')], { revision, timeMs });
+      const services = [...policiesOf(this.#table, 'callers')];
+      // Older members count no confirmations.
+      const counted = levelAllows(replica.state.featureLevel, 'relay-reports') ? services : [];
+      const relays = counted.reduce((sum, name) => sum + relayedInstances(view, name).identities.size, 0);
+      const behind = Math.max(reports.behind, relays - reports.confirmed);
+      const lost = await this.#lost.of(services, { revision, timeMs });
       const shown = uses.map((use) => ({
         ...use,
         lackingPrograms: visible(use.lackingPrograms),

@@ -1,9 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
-import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { policiesOf, policyTableLimits, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import { identityLimits } from '../../../domain/limits/identity-limits.ts';
 import { type Holding, quotaKeyOf, type Quotas, type SharedQuota } from '../../../domain/limits/shared-quota.ts';
 import { rootIdOf } from '../../../domain/security/chains.ts';
+import { programNameOf } from '../../../domain/security/relays.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RootUse } from '../../../gen/responses.ts';
 import { serviceTarget } from '../allowed-commands.ts';
@@ -11,6 +13,7 @@ import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
 import type { Caller } from '../types.ts';
 import type { IdentityParts, IssuerOf, SyncRequest } from './identity-types.ts';
 import type { LostRelays } from './lost-relays.ts';
+import { relayedInstances } from './relayed-instances.ts';
 
 /** The last report of a program with an identity. */
 export interface Program extends Pick<SyncRequest, 'expiresMs' | 'failure' | 'program' | 'roots' | 'usedRoots'> {
@@ -32,6 +35,12 @@ export interface RootUses {
   readonly silentMembers: readonly string[];
   /** The ids of some further roots that programs depend on. */
   readonly otherRoots: readonly string[];
+}
+
+interface Confirmations {
+  /** Programs that lack the revision, and registered relays that have it. */
+  readonly behind: number;
+  readonly confirmed: number;
 }
 
 const { programsListedMax } = identityLimits;
@@ -72,6 +81,7 @@ export class Programs {
     this.#parts = parts;
     this.#relays = relays;
     this.#quota = quotas.create('identity_programs', identityLimits.programsMax);
+    const ruled = (): Iterable<ServiceName> => policiesOf(parts.replica.state.table(policyTableName), 'callers');
     const startMs = parts.clock.monotonicMs();
     parts.replica.onQuery('root-uses', async (_from, bytes) => {
       const all = this.all();
@@ -86,6 +96,7 @@ export class Programs {
         uses,
         otherRoots: [...used].filter((root) => !uses.some(({ id }) => id === root)).slice(0, rootsMax),
         behind: all.filter(({ confirmedRevision }) => confirmedRevision < revision).length,
+        confirmed: this.confirmedRelays(ruled(), revision),
         programs: all.length,
         settled: parts.clock.monotonicMs() - startMs >= settledMs,
       });
@@ -100,6 +111,17 @@ export class Programs {
   all(): Program[] {
     const nowMs = this.#parts.clock.monotonicMs();
     return [...this.#byKey.values()].filter(({ untilMs }) => untilMs > nowMs);
+  }
+
+  /** Counts only registered relays, since another program of the service, such as a job, must not stand in for one. */
+  confirmedRelays(services: Iterable<ServiceName>, revision: number): number {
+    const current = this.all().filter(({ confirmedRevision }) => confirmedRevision >= revision);
+    const names = new Set(current.map(({ program, target }) => `${target}/${program}`));
+    return [...services].flatMap((name) =>
+      [...relayedInstances(this.#parts.view, name).identities.keys()].filter((id) =>
+        names.has(`${serviceTarget(name)}/${programNameOf(id)}`),
+      ),
+    ).length;
   }
 
   note(request: SyncRequest, caller: Caller): void {
@@ -135,7 +157,7 @@ export class Programs {
   }
 
   /** Of the whole cluster. @param roots PEM. */
-  async rootUses(roots: readonly string[], revision: number = 0): Promise<RootUses & { readonly behind: number }> {
+  async rootUses(roots: readonly string[], revision: number = 0): Promise<RootUses & Confirmations> {
     const query = { roots: roots.slice(0, rootsMax), addedRoots: roots.slice(rootsMax), revision };
     const responses = await requestAll(this.#parts.replica, 'root-uses', messages, query);
     const given = responses.flatMap(({ response }) => response ?? []);
@@ -158,6 +180,7 @@ export class Programs {
       silentMembers,
       otherRoots: [...new Set(given.flatMap(({ otherRoots }) => otherRoots))],
       behind: sum(given.map(({ behind }) => behind)),
+      confirmed: sum(given.map(({ confirmed }) => confirmed)),
       isSettled: given.every(({ settled }) => settled),
     };
   }

@@ -60,7 +60,9 @@ export class Sightings {
       const own = programs.all().filter((each) => each.target === target);
       const behind = own.filter(({ confirmedRevision }) => confirmedRevision < revision).length;
       const services = [{ target, seen: this.#services.get(target)?.callers ?? [] }];
-      return messages.response.encode({ services, behind, confirmed: own.length - behind });
+      const [namespace = '', service = ''] = target.split('/');
+      const confirmed = programs.confirmedRelays([{ namespace, service }], revision);
+      return messages.response.encode({ services, behind, confirmed });
     });
   }
 
