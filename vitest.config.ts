@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { waitTimeoutMs } from './test/kit/fixtures/waiting.ts';
 import { effort } from './test/kit/project/effort.ts';
 
 // No test downloads anything: .ci/install fills npm's cache.
@@ -10,11 +11,14 @@ delete process.env['NODE_EXTRA_CA_CERTS'];
 // Projects do not extend the root configuration: they would inherit its `maxWorkers` and ignore `--maxWorkers`.
 const common = {
   pool: 'forks',
+  // Loading the same modules for each file takes longer than most tests.
+  isolate: false,
+  setupFiles: ['test/kit/fixtures/setup.ts'],
   // These timeouts only detect hangs. Some tests take a minute, and three times that on a busy machine.
   testTimeout: effort === 'long' ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
   // The default of 1 s would assert a time.
-  expect: { poll: { timeout: 30_000 } },
+  expect: { poll: { timeout: waitTimeoutMs } },
   // A forgotten `.only` or a skipped file must never look like a pass.
   allowOnly: false,
   restoreMocks: true,
@@ -25,8 +29,8 @@ function folder(path: string, options: TestProjectInlineConfiguration['test']): 
   return { test: { name: basename(path), include: [`test/${path}/**/*.test.ts`], ...common, ...options } };
 }
 
-// Not isolated: loading the same modules for each file takes longer than most tests.
-const inProcess = { isolate: false, setupFiles: ['test/kit/support/fixed-seed.ts'] };
+const random = { setupFiles: [...common.setupFiles, 'test/kit/support/fixed-seed.ts'] };
+const built = { globalSetup: ['test/kit/processes/build.ts'] };
 
 export default defineConfig({
   test: {
@@ -36,11 +40,11 @@ export default defineConfig({
     reporters: ['default', './test/kit/project/skip-reporter.ts'],
     passWithNoTests: false,
     projects: [
-      folder('unit', inProcess),
-      folder('integration', inProcess),
-      folder('e2e/smoke', { globalSetup: ['test/kit/processes/build.ts'] }),
-      folder('e2e', { exclude: ['test/e2e/smoke/**'], globalSetup: ['test/kit/processes/shared-cluster.ts'] }),
-      folder('release', { globalSetup: ['test/kit/processes/build.ts'] }),
+      folder('unit', random),
+      folder('integration', random),
+      folder('e2e/smoke', built),
+      folder('e2e', { exclude: ['test/e2e/smoke/**'], ...built }),
+      folder('release', { isolate: true, ...built }),
     ],
   },
 });

@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { RollcallClient } from '../../src/client/client.ts';
-import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
 import { readOptions, integerOption } from '../command-line.ts';
 import { usageOf } from './cluster/member-figures.ts';
 
@@ -38,7 +39,7 @@ function say(line: string): void {
 }
 
 /** Measures each member's CPU use, in percent of a core, and the growth of the log. */
-async function measure(cluster: ProcessCluster, client: RollcallClient, seconds: number): Promise<string> {
+async function measure(cluster: Cluster, client: RollcallClient, seconds: number): Promise<string> {
   const usages = (): number[] => cluster.members.map(({ id }) => usageOf(cluster.pidOf(id) ?? 0).cpuMs);
   const commit = async (): Promise<number> => (await client.status()).commitIndex;
   const [before, from] = [usages(), await commit()];
@@ -62,7 +63,7 @@ async function main(): Promise<void> {
   const seconds = integerOption('seconds', values.seconds, 1);
   const kind = values.kind === 'http' ? 'http' : 'tcp';
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-checks-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  const cluster = new Cluster({ directory, members: await planMembers(3) });
   const client = new RollcallClient({ servers: cluster.clientAddresses.join(), callTimeoutMs: startMsMax });
   let connections = 0;
   const instances = createServer((_, response) => response.end()).listen(0, '127.0.0.1');

@@ -3,7 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
 import { buildClient } from './cluster/load-client.ts';
 import { BenchRound, rateRows, type RoundOptions } from './cluster/round.ts';
 import { configurationOf } from './cluster/settings.ts';
@@ -66,7 +67,7 @@ if (values.peer !== undefined && values.peer !== 'etcd') exitWithError(`--peer i
 if (spawnSync('go', ['version']).status !== 0) exitWithError('go is not installed');
 if (values.peer !== undefined && spawnSync('etcd', ['--version']).status !== 0) exitWithError('etcd is not installed');
 const stores = values.peer === undefined ? ['Rollcall'] : ['Rollcall', values.peer];
-const extraConfiguration = readSettings();
+const configuration = readSettings();
 
 function readSettings(): string {
   try {
@@ -79,10 +80,10 @@ function readSettings(): string {
 async function clusterOf(store: string, directory: string): Promise<MeasuredCluster> {
   const members = await planMembers(3);
   if (store === 'etcd') return new EtcdCluster(directory, members);
-  const cluster: ProcessCluster = new ProcessCluster({
+  const cluster: Cluster = new Cluster({
     directory,
     members,
-    extraConfiguration,
+    configuration,
     ...(values.executable !== undefined && { launcher: resolve(values.executable) }),
     // The client would wait for minutes for a member that has refused its configuration.
     onExit: (id, code) => {

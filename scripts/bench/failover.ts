@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
-import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
 import { onInterruption, positiveOption, readOptions, exitWithError, integerOption } from '../command-line.ts';
 import { EtcdCluster } from './failover/etcd-cluster.ts';
 import {
@@ -86,7 +87,7 @@ function storesToMeasure(): string[] {
 async function clusterOf(name: string, directory: string): Promise<MeasuredCluster> {
   const plans = await planMembers(3);
   if (name === 'etcd') return new EtcdCluster(join(directory, 'etcd'), plans);
-  const cluster = new ProcessCluster({ directory: join(directory, 'rollcall'), members: plans });
+  const cluster = new Cluster({ directory: join(directory, 'rollcall'), members: plans });
   return new RollcallCluster(cluster, values.sessions);
 }
 

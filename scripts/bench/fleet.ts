@@ -3,7 +3,8 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { must } from '../../src/base/assert.ts';
-import { launcher as ownLauncher, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { launcher as ownLauncher } from '../../test/kit/processes/launcher.ts';
 import { exitWithError, integerOption, onInterruption, readOptions } from '../command-line.ts';
 import { configurationOf } from './cluster/settings.ts';
 import { Instances } from './fleet/instances.ts';
@@ -47,7 +48,7 @@ const directory = mkdtempSync(join(tmpdir(), 'rollcall-fleet-'));
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
 onInterruption(() => process.exit(1));
 
-const extraConfiguration = configurationOf([
+const configuration = configurationOf([
   // One process plays all machines.
   'listen.trustedProxies: [127.0.0.1]',
   'limits.connectionsPerAddressMax: 5000',
@@ -58,10 +59,10 @@ const extraConfiguration = configurationOf([
 
 async function measure(size: number, launcher: string): Promise<unknown> {
   const members = await planFleetMembers(part === lists ? 1 : 3);
-  const cluster = new ProcessCluster({
+  const cluster = new Cluster({
     directory: mkdtempSync(join(directory, 'run-')),
     members,
-    extraConfiguration,
+    configuration,
     launcher,
   });
   const findLeader = async (): Promise<(typeof members)[number]> => {

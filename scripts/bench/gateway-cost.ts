@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startRegistry } from '../../src/testkit/index.ts';
 import { RollcallClient } from '../../src/client/client.ts';
-import { freePorts } from '../../test/kit/processes/free-ports.ts';
-import { killOnExit } from '../../test/kit/processes/process-cluster.ts';
+import { freePorts } from '../../test/kit/fixtures/free-ports.ts';
+import { killOnExit } from '../../test/kit/processes/launcher.ts';
 import { readOptions, integerOption } from '../command-line.ts';
 import { median, send, usedSeconds } from './gateway/proxy-load.ts';
 

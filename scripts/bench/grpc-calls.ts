@@ -5,7 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { killOnExit, planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
+import { killOnExit } from '../../test/kit/processes/launcher.ts';
 import { positiveOption, readOptions, integerOption } from '../command-line.ts';
 import type { CallReport, Failure, Replacement } from './grpc-calls/service.ts';
 
@@ -54,12 +56,12 @@ async function heard(child: ChildProcess): Promise<unknown> {
 }
 
 class Bench {
-  readonly #cluster: ProcessCluster;
+  readonly #cluster: Cluster;
   readonly #servers: ChildProcess[] = [];
   readonly #callers: ChildProcess[] = [];
   isKept = true;
 
-  constructor(cluster: ProcessCluster) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
@@ -139,7 +141,7 @@ async function main(): Promise<number> {
   const servers = integerOption('servers', values.servers, 1);
   const callers = integerOption('callers', values.callers, 1);
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-grpc-calls-'));
-  const bench = new Bench(new ProcessCluster({ directory, members: await planMembers(3) }));
+  const bench = new Bench(new Cluster({ directory, members: await planMembers(3) }));
   try {
     await bench.start(servers, callers);
     await bench.phase('at rest', seconds * 0.05, async () => undefined);

@@ -9,7 +9,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { RollcallClient } from '../../src/client/client.ts';
 import { libraryProgram } from '../../test/kit/processes/library-programs.ts';
-import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
 import { exitWithError, integerOption, readOptions } from '../command-line.ts';
 import { figure, median } from './cluster/table.ts';
 
@@ -77,7 +78,7 @@ async function main(): Promise<void> {
     if (!existsSync(file)) exitWithError(`${file} is missing; run: make -C clients/${language} programs`);
   }
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-libraries-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+  const cluster = new Cluster({ directory, members: await planMembers(1) });
   const backend = createServer((_request, response) => response.end('ok'));
   try {
     cluster.startAll();

@@ -5,13 +5,9 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import {
-  commandOf,
-  killOnExit,
-  launcher,
-  planMembers,
-  ProcessCluster,
-} from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
+import { commandOf, killOnExit, launcher } from '../../test/kit/processes/launcher.ts';
 import { readOptions, integerOption } from '../command-line.ts';
 import { quantile, usageOf } from './cluster/member-figures.ts';
 
@@ -95,19 +91,19 @@ async function idleCost(pids: readonly number[]): Promise<string> {
 /** Measures a single member and a three-member cluster, for all builds at once. */
 async function measureIdle(builds: readonly Build[], afterSeconds: number): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-idle-'));
-  const clusters: ProcessCluster[] = [];
+  const clusters: Cluster[] = [];
   const alone: Running[] = [];
   try {
     for (const build of builds) {
       alone.push(await start(build));
       const members = await planMembers(3);
-      const cluster = new ProcessCluster({ directory: join(directory, build.name), members, launcher: build.launcher });
+      const cluster = new Cluster({ directory: join(directory, build.name), members, launcher: build.launcher });
       clusters.push(cluster);
       cluster.startAll();
       await cluster.leader(startMsMax);
     }
     await pause(afterSeconds * 1_000);
-    const pidsOf = (cluster: ProcessCluster | undefined): number[] =>
+    const pidsOf = (cluster: Cluster | undefined): number[] =>
       cluster?.members.map(({ id }) => cluster.pidOf(id) ?? 0) ?? [];
     const costs = builds.map(async ({ name }, i) => {
       const [one, three] = await Promise.all([idleCost([alone[i]?.child.pid ?? 0]), idleCost(pidsOf(clusters[i]))]);

@@ -2,7 +2,8 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
 import { buildClient, runJob } from './cluster/load-client.ts';
 import { configurationOf } from './cluster/settings.ts';
 import { onInterruption, readOptions, integerOption } from '../command-line.ts';
@@ -33,8 +34,8 @@ onInterruption(() => process.exit(1));
 
 const members = await planMembers(3);
 // All clients have the same address here.
-const extraConfiguration = configurationOf([`listen.wire: ${values.wire}`, 'limits.connectionsPerAddressMax: 5000']);
-const cluster = new ProcessCluster({ directory, members, extraConfiguration });
+const configuration = configurationOf([`listen.wire: ${values.wire}`, 'limits.connectionsPerAddressMax: 5000']);
+const cluster = new Cluster({ directory, members, configuration });
 const scrapes = (): Promise<Scrape[]> => Promise.all(members.map(({ http }) => scrape(http)));
 const cpuMs = (): number => members.reduce((sum, { id }) => sum + usageOf(cluster.pidOf(id) ?? 0).cpuMs, 0);
 

@@ -6,13 +6,10 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { RollcallClient } from '../../src/client/client.ts';
 import { directions, statusIn, syncNamespace } from '../../src/domain/sync-status.ts';
-import {
-  killOnExit,
-  launcher,
-  planMembers,
-  ProcessCluster,
-  waitFor,
-} from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
+import { until } from '../../test/kit/fixtures/waiting.ts';
+import { killOnExit, launcher } from '../../test/kit/processes/launcher.ts';
 import { readOptions, integerOption } from '../command-line.ts';
 import { startConsul } from './consul/servers.ts';
 import { usageOf } from './cluster/member-figures.ts';
@@ -78,7 +75,7 @@ async function measure(sides: Sides, direction: 'import' | 'export', services: n
   );
   const seconds = async (what: string, isDone: () => Promise<boolean>): Promise<string> => {
     const beganMs = performance.now();
-    await waitFor(what, copyMsMax, async () => (await isDone()) || undefined);
+    await until(async () => (await isDone()) || undefined, what, copyMsMax);
     return `${((performance.now() - beganMs) / 1_000).toFixed(1)} s`;
   };
   const sync = spawn(process.execPath, [launcher, '--server', servers, 'sync', '--config', file], { stdio: 'ignore' });
@@ -108,7 +105,7 @@ async function measure(sides: Sides, direction: 'import' | 'export', services: n
 async function main(program: string): Promise<void> {
   const services = integerOption('services', values.services);
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  const cluster = new Cluster({ directory, members: await planMembers(3) });
   const consul = await startConsul(program, join(directory, 'consul'));
   const client = new RollcallClient({ servers: cluster.clientAddresses });
   try {

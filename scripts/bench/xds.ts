@@ -5,7 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RollcallClient } from '../../src/client/client.ts';
-import { planMembers, ProcessCluster, sleep } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
+import { sleep } from '../../test/kit/fixtures/waiting.ts';
 import { onInterruption, readOptions, integerOption } from '../command-line.ts';
 import { usageOf } from './cluster/member-figures.ts';
 
@@ -38,7 +40,7 @@ const directory = mkdtempSync(join(tmpdir(), 'rollcall-xds-'));
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
 onInterruption(() => process.exit(1));
 
-const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+const cluster = new Cluster({ directory, members: await planMembers(3) });
 let port = 0;
 
 /** Each registration moves an instance to another port. */

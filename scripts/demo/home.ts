@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Document, parseDocument } from 'yaml';
-import { type MemberPlan, planMembers } from '../../test/kit/processes/process-cluster.ts';
+import { type MemberPlan, planMembers } from '../../test/kit/cluster/member-plan.ts';
 
 /** The demo's persistent files and the members that it starts. */
 export interface Home {

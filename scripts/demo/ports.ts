@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import type { MemberPlan } from '../../test/kit/processes/process-cluster.ts';
+import type { MemberPlan } from '../../test/kit/cluster/member-plan.ts';
 
 /** A port that a member needs and somebody else listens on. */
 export interface TakenPort {

@@ -1,6 +1,6 @@
 import type { RollcallClient } from '../../src/client/client.ts';
-import type { Status } from '../../test/kit/processes/cluster-status.ts';
-import { waitFor } from '../../test/kit/processes/process-cluster.ts';
+import type { Status } from '../../test/kit/cluster/cluster-status.ts';
+import { until } from '../../test/kit/fixtures/waiting.ts';
 import type { FleetProcess } from './fleet-process.ts';
 import { stepTimeoutMs } from './machine.ts';
 import type { Screen } from './screen.ts';
@@ -41,12 +41,12 @@ export function killedOf({ killed }: Scene): KilledLeader {
 
 /** `waitFor` with a synchronous condition. */
 export function waitUntil(what: string, holds: () => boolean): Promise<true> {
-  return waitFor(what, stepTimeoutMs, () => Promise.resolve(holds() ? true : undefined));
+  return until(() => Promise.resolve(holds() ? true : undefined), what, stepTimeoutMs);
 }
 
 /** Returns a member's status as soon as it responds. */
 export function statusOf({ stage }: Scene, id: string): Promise<Status> {
-  return waitFor(`member ${id} to answer`, stepTimeoutMs, () => stage.cluster.statusOf(id));
+  return until(() => stage.cluster.statusOf(id), `member ${id} to answer`, stepTimeoutMs);
 }
 
 /** Throws if the fleet process has reported an error. */
@@ -77,7 +77,7 @@ export async function discoverExactly(scene: Scene, service: string): Promise<Di
     return { found, member: header.member, revision: header.revision, durationMs };
   };
   try {
-    return await waitFor(`${service} to be exactly ${expected.map(({ id }) => id).join(', ')}`, stepTimeoutMs, look);
+    return await until(look, `${service} to be exactly ${expected.map(({ id }) => id).join(', ')}`, stepTimeoutMs);
   } catch (error) {
     throw new Error(`${service} is ${seen.join(', ')} at last`, { cause: error });
   }

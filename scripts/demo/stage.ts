@@ -1,4 +1,5 @@
-import { type MemberPlan, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { type MemberPlan } from '../../test/kit/cluster/member-plan.ts';
 import { FleetProcess } from './fleet-process.ts';
 import type { Home } from './home.ts';
 import { isAlive, type RunProcess, removeRunRecord, survivors, writeRunRecord } from './run-record.ts';
@@ -15,7 +16,7 @@ const memberGraceMs = 10_000;
 
 /** Owns all processes of a run. Starts none once shutdown has begun. */
 export class Stage {
-  readonly cluster: ProcessCluster;
+  readonly cluster: Cluster;
   readonly #options: StageOptions;
   readonly #fleet = new Map<string, FleetProcess>();
   /** Every process that was ever started, to be checked at the end. */
@@ -27,7 +28,7 @@ export class Stage {
   constructor(options: StageOptions) {
     const { home } = options;
     this.#options = options;
-    this.cluster = new ProcessCluster({
+    this.cluster = new Cluster({
       directory: home.directory,
       logDirectory: home.logDirectory,
       workingDirectory: home.workingDirectory,

@@ -1,4 +1,4 @@
-import { StatusClient } from '../../test/kit/processes/cluster-status.ts';
+import { StatusClient } from '../../test/kit/cluster/cluster-status.ts';
 import type { Home } from './home.ts';
 import { takenPorts } from './ports.ts';
 import { readRunRecord, survivors } from './run-record.ts';

@@ -4,7 +4,7 @@ import type { FleetProcess } from './fleet-process.ts';
 import { checkHealth } from './health-call.ts';
 import { stepTimeoutMs } from './machine.ts';
 import { type ProbeWrite, WriteProbe } from './write-probe.ts';
-import { waitFor } from '../../test/kit/processes/process-cluster.ts';
+import { until } from '../../test/kit/fixtures/waiting.ts';
 import { assertNoFailure, discoverExactly, killedOf, type Scene, statusOf, waitUntil, watchOf } from './scene.ts';
 import { duration } from './screen.ts';
 import { ShownWatch } from './shown-watch.ts';
@@ -156,7 +156,7 @@ async function elected({ screen, stage }: Scene, killedAtMs: number): Promise<st
 /** The member that acknowledged the first registration that was sent after the kill. */
 async function firstBeat({ screen }: Scene, pulse: WriteProbe, killedAtMs: number): Promise<string> {
   const look = (): Promise<ProbeWrite | undefined> => Promise.resolve(pulse.sentAfter(killedAtMs)[0]);
-  const beat = await waitFor('a registration after the leader was killed', stepTimeoutMs, look);
+  const beat = await until(look, 'a registration after the leader was killed', stepTimeoutMs);
   const afterMs = beat.acknowledgedAtMs - killedAtMs;
   screen.line('writer', `first registration acknowledged by ${beat.member}, ${duration(afterMs)} after the kill`);
   return beat.member;
@@ -202,11 +202,11 @@ async function memberReturns(scene: Scene): Promise<string> {
     );
   }
   await asksOnly(scene, id);
-  const held = await waitFor('the watch to hold the instances of the registry', stepTimeoutMs, async () => {
+  const held = await until(async () => {
     const { services } = await client.listServices({});
     const count = services.reduce((sum, { instances }) => sum + instances, 0);
     return watch.instances.size === count ? count : undefined;
-  });
+  }, 'the watch to hold the instances of the registry', stepTimeoutMs);
   screen.line(
     'watch',
     `holds the same ${held} instances after ${watch.events} events, ${watch.interruptions} broken streams`,

@@ -6,7 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { corpus } from '../../test/e2e/fuzz/corpus.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
+import { until } from '../../test/kit/fixtures/waiting.ts';
 import { onInterruption } from '../command-line.ts';
 import { seedMax } from '../../test/kit/fuzz/draw.ts';
 import { FuzzRun, withoutChecks } from '../../test/kit/fuzz/fuzz-run.ts';
@@ -41,7 +43,7 @@ const { values } = parseArgs({
 });
 
 /** Log retention is small here, so that remaining memory growth indicates a leak. */
-const extraConfiguration = `storage:\n  logKeepBytes: 1048576\nlog:\n  level: info\n  format: json\n${withoutChecks}`;
+const configuration = `storage:\n  logKeepBytes: 1048576\nlog:\n  level: info\n  format: json\n${withoutChecks}`;
 
 async function main(): Promise<number> {
   if (values.help) {
@@ -58,10 +60,10 @@ async function main(): Promise<number> {
   let ending = false;
   let run: FuzzRun | undefined;
   const members = await planMembers(3);
-  const cluster = new ProcessCluster({
+  const cluster = new Cluster({
     directory,
     members,
-    extraConfiguration,
+    configuration,
     onExit: (id, code, signal) => {
       if (ending) return;
       run?.stop();
@@ -94,7 +96,7 @@ async function main(): Promise<number> {
 }
 
 async function fuzz(
-  cluster: ProcessCluster,
+  cluster: Cluster,
   run: FuzzRun,
   breaches: string[],
   say: (line: string) => void,
@@ -128,7 +130,7 @@ async function fuzz(
   await watchman.settle(Number(values['settle-s']) * 1_000, probe);
   const rounds = probe.rounds;
   if (rounds === 0) onBreach('the probe has not done a single round');
-  await waitFor('members to have let go of all connections', 30_000, () => watchman.alone()).catch((error: Error) =>
+  await until(() => watchman.alone(), 'members to have let go of all connections', 30_000).catch((error: Error) =>
     onBreach(error.message),
   );
   await cluster.converged(30_000).catch((error: Error) => onBreach(error.message));

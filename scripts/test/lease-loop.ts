@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { SeededRandom } from '../../src/base/random.ts';
-import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { Cluster } from '../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../test/kit/cluster/member-plan.ts';
 import { onInterruption } from '../command-line.ts';
 import { LeaseRun } from './leases/lease-run.ts';
 
@@ -44,7 +45,7 @@ async function main(): Promise<number> {
     return 0;
   }
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-leases-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  const cluster = new Cluster({ directory, members: await planMembers(3) });
   const run = new LeaseRun({
     cluster,
     random: new SeededRandom(Number(values.seed)),

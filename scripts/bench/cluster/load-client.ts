@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { must } from '../../../src/base/assert.ts';
-import { killOnExit } from '../../../test/kit/processes/process-cluster.ts';
+import { killOnExit } from '../../../test/kit/processes/launcher.ts';
 import { usageOf } from './member-figures.ts';
 
 /** A job for the load generator in `load/`. The kinds are defined in `load/kinds.go`. */

@@ -1,5 +1,5 @@
 import { must } from '../../../src/base/assert.ts';
-import { sleep } from '../../../test/kit/processes/process-cluster.ts';
+import { sleep } from '../../../test/kit/fixtures/waiting.ts';
 import type { MeasuredCluster } from '../failover/measured-cluster.ts';
 import { memoryMibOf, type Usage, usageOf } from './member-figures.ts';
 import { type Job, runJob } from './load-client.ts';

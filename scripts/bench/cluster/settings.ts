@@ -1,7 +1,7 @@
 import { Document, parse, stringify } from 'yaml';
 
 /**
- * Converts settings such as `listen.wire: grpc-js` to YAML for `ProcessCluster` to append. Its configuration ends
+ * Converts settings such as `listen.wire: grpc-js` to YAML for `Cluster` to append. Its configuration ends
  * inside the `listen` section, so `listen` settings come first, without the section key.
  */
 export function configurationOf(settings: readonly string[]): string {

@@ -2,8 +2,10 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { freePorts } from '../../../test/kit/processes/free-ports.ts';
-import { killOnExit, planMembers, ProcessCluster } from '../../../test/kit/processes/process-cluster.ts';
+import { freePorts } from '../../../test/kit/fixtures/free-ports.ts';
+import { Cluster } from '../../../test/kit/cluster/cluster.ts';
+import { planMembers } from '../../../test/kit/cluster/member-plan.ts';
+import { killOnExit } from '../../../test/kit/processes/launcher.ts';
 
 /** Three servers that serve the Consul API. */
 export interface Servers {
@@ -17,7 +19,7 @@ const startMsMax = 60_000;
 
 export async function startRollcall(directory: string): Promise<Servers> {
   const members = await planMembers(3, true);
-  const cluster = new ProcessCluster({ directory, members });
+  const cluster = new Cluster({ directory, members });
   cluster.startAll();
   await cluster.whole(startMsMax);
   return {

@@ -4,7 +4,9 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { GrpcCalls } from '../../../test/kit/processes/grpc-calls.ts';
 import type { LoadStore } from '../../../test/kit/load/load-store.ts';
-import { killOnExit, type MemberPlan, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+import { type MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
+import { until } from '../../../test/kit/fixtures/waiting.ts';
+import { killOnExit } from '../../../test/kit/processes/launcher.ts';
 import { fetchEtcdStatus, etcdCommand } from './etcd-member.ts';
 import { EtcdStore } from './etcd-store.ts';
 import type { Leader, MeasuredCluster } from './measured-cluster.ts';
@@ -66,7 +68,7 @@ export class EtcdCluster implements MeasuredCluster {
 
   whole(timeoutMs: number): Promise<Leader> {
     let applied: number | undefined;
-    return waitFor('all members of etcd to be caught up', timeoutMs, async () => {
+    return until(async () => {
       const statuses = await Promise.all(
         [...this.addresses.values()].map((address) => fetchEtcdStatus(this.#calls, address)),
       );
@@ -76,7 +78,7 @@ export class EtcdCluster implements MeasuredCluster {
       applied ??= leader.applied;
       const reached = Math.min(...statuses.map((status) => status?.applied ?? 0));
       return reached >= applied ? { id: this.#plans[at]?.id ?? '', term: leader.term } : undefined;
-    });
+    }, 'all members of etcd to be caught up', timeoutMs);
   }
 
   async settled(timeoutMs: number): Promise<void> {

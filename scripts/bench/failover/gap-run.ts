@@ -1,7 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Random } from '../../../src/base/random.ts';
 import { Load, type WriteGap } from '../../../test/kit/load/load.ts';
-import { sleep, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+import { sleep, until } from '../../../test/kit/fixtures/waiting.ts';
 import type { Leader, MeasuredCluster } from './measured-cluster.ts';
 
 /** The faults injected into the leader: SIGKILL, SIGSTOP for 1.5 to 3 s, SIGTERM, or none as a baseline. */
@@ -195,7 +195,7 @@ export class GapRun {
   /** Waits for writes to resume, so that an ongoing gap is measured in full. */
   async #flowing(): Promise<void> {
     const enough = this.#load.acknowledged + 20;
-    await waitFor('acknowledged writes', 30_000, async () => (this.#load.acknowledged >= enough ? true : undefined));
+    await until(async () => (this.#load.acknowledged >= enough ? true : undefined), 'acknowledged writes', 30_000);
   }
 
   /** Verifies that every member has every acknowledged write. */

@@ -1,5 +1,5 @@
 import type { LoadStore } from '../../../test/kit/load/load-store.ts';
-import type { ProcessCluster } from '../../../test/kit/processes/process-cluster.ts';
+import type { Cluster } from '../../../test/kit/cluster/cluster.ts';
 import { RegistryStore } from '../../../test/kit/load/registry-store.ts';
 import { SessionStore } from '../../../test/kit/load/session-store.ts';
 import type { Leader, MeasuredCluster } from './measured-cluster.ts';
@@ -8,11 +8,11 @@ import type { Leader, MeasuredCluster } from './measured-cluster.ts';
 export class RollcallCluster implements MeasuredCluster {
   readonly name = 'Rollcall';
   readonly addresses: ReadonlyMap<string, string>;
-  readonly #cluster: ProcessCluster;
+  readonly #cluster: Cluster;
   readonly #hasSessions: boolean;
 
   /** @param hasSessions Each client writes through a session of the client library, not by single calls. */
-  constructor(cluster: ProcessCluster, hasSessions: boolean) {
+  constructor(cluster: Cluster, hasSessions: boolean) {
     this.#cluster = cluster;
     this.#hasSessions = hasSessions;
     this.addresses = new Map(cluster.members.map(({ id, client }) => [id, `127.0.0.1:${client}`]));

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { Pool } from 'undici';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Session } from '../../../src/client/session/session-types.ts';
-import type { MemberPlan } from '../../../test/kit/processes/process-cluster.ts';
+import type { MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
 import { inLanes, nth, range, type Tasks } from './tasks.ts';
 
 const perService = 10;

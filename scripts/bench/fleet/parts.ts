@@ -1,12 +1,8 @@
 import { loadavg } from 'node:os';
-import { freePorts } from '../../../test/kit/processes/free-ports.ts';
-import {
-  type MemberPlan,
-  planMembers,
-  type ProcessCluster,
-  sleep,
-  waitFor,
-} from '../../../test/kit/processes/process-cluster.ts';
+import { freePorts } from '../../../test/kit/fixtures/free-ports.ts';
+import { type Cluster } from '../../../test/kit/cluster/cluster.ts';
+import { type MemberPlan, planMembers } from '../../../test/kit/cluster/member-plan.ts';
+import { sleep, until } from '../../../test/kit/fixtures/waiting.ts';
 import { startBrowser } from '../../../test/kit/support/ui/browser.ts';
 import { type Usage, usageOf } from '../cluster/member-figures.ts';
 import { Consumers, critical, filteredServices } from './consumers.ts';
@@ -14,7 +10,7 @@ import type { Instances } from './instances.ts';
 import { nth, range, Tasks } from './tasks.ts';
 
 export interface Fleet {
-  readonly cluster: ProcessCluster;
+  readonly cluster: Cluster;
   readonly leader: MemberPlan;
   readonly instances: Instances;
   /** Of each measured phase. */
@@ -124,7 +120,7 @@ async function whileChanging(fleet: Fleet, consumers: Consumers | undefined, nam
   const cpuMs = await printCost(fleet, name);
   await finish(changes);
   const pending = (): readonly string[] => consumers?.delays.pending ?? [];
-  await waitFor('all changes', 30_000, async () => pending().length === 0 || undefined).catch(() =>
+  await until(async () => pending().length === 0 || undefined, 'all changes', 30_000).catch(() =>
     fail(`${pending().length} changes did not reach ${[...new Set(pending())].join(', ')} within 30 s`),
   );
   return cpuMs;

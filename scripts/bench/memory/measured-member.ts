@@ -3,8 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../../test/kit/processes/free-ports.ts';
-import { type MemberPlan, ProcessCluster, sleep } from '../../../test/kit/processes/process-cluster.ts';
+import { freePorts } from '../../../test/kit/fixtures/free-ports.ts';
+import { Cluster } from '../../../test/kit/cluster/cluster.ts';
+import { type MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
+import { sleep } from '../../../test/kit/fixtures/waiting.ts';
 import { memoryMibOf, usageOf } from '../cluster/member-figures.ts';
 import { scrape } from '../cluster/scrape.ts';
 
@@ -18,7 +20,7 @@ export class MeasuredMember {
   readonly client: RollcallClient;
   /** The highest sample of memory without mapped files, which is what a container must hold. */
   peakMib = 0;
-  readonly #cluster: ProcessCluster;
+  readonly #cluster: Cluster;
   readonly #sampler = setInterval(() => {
     const pid = this.#cluster.pidOf(this.plan.id);
     // A killed process has no figure.
@@ -28,9 +30,9 @@ export class MeasuredMember {
   private constructor(plan: MemberPlan, budgetMib: number) {
     const directory = mkdtempSync(join(tmpdir(), 'rollcall-memory-'));
     process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
-    const extraConfiguration = `limits:\n  memoryBytes: ${budgetMib === 0 ? 'off' : budgetMib * mib}\n`;
+    const configuration = `limits:\n  memoryBytes: ${budgetMib === 0 ? 'off' : budgetMib * mib}\n`;
     this.plan = plan;
-    this.#cluster = new ProcessCluster({ directory, members: [plan], extraConfiguration });
+    this.#cluster = new Cluster({ directory, members: [plan], configuration });
     this.client = new RollcallClient({ servers: this.#cluster.clientAddresses, callTimeoutMs: timeoutMs });
   }
 

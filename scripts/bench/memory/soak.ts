@@ -1,4 +1,4 @@
-import { sleep } from '../../../test/kit/processes/process-cluster.ts';
+import { sleep } from '../../../test/kit/fixtures/waiting.ts';
 import { quantile } from '../cluster/member-figures.ts';
 import type { MeasuredMember } from './measured-member.ts';
 import { NameUser } from './name-user.ts';

@@ -1,12 +1,13 @@
 import type { SeededRandom } from '../../../src/base/random.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { quantile } from '../../bench/cluster/member-figures.ts';
-import { type ProcessCluster, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+import { type Cluster } from '../../../test/kit/cluster/cluster.ts';
+import { until } from '../../../test/kit/fixtures/waiting.ts';
 import { Keeper, type KeptLease } from './keeper.ts';
 import { RemovalWatch } from './removal-watch.ts';
 
 export interface LeaseRunOptions {
-  readonly cluster: ProcessCluster;
+  readonly cluster: Cluster;
   readonly random: SeededRandom;
   readonly leases: number;
   readonly rounds: number;
@@ -132,10 +133,10 @@ export class LeaseRun {
   /** Waits until every active lease has been renewed again. */
   async #keep(): Promise<void> {
     const sinceMs = performance.now();
-    await waitFor('a renewal of every lease', 4 * this.#options.ttlMs, async () => {
+    await until(async () => {
       const late = this.#leases.find(({ leftMs, sentMs }) => leftMs === Infinity && sentMs < sinceMs);
       return late === undefined || this.#breaches.length > 0 ? true : undefined;
-    });
+    }, 'a renewal of every lease', 4 * this.#options.ttlMs);
   }
 
   async #round(round: number): Promise<string> {
@@ -158,12 +159,11 @@ export class LeaseRun {
     this.#changesMs.push(performance.now());
     if (kill) await this.#kill(leader);
     else await this.#pause(leader);
-    await waitFor('all leases to be left', 10_000, async () => (left.length >= leftPerRound ? true : undefined));
+    await until(async () => (left.length >= leftPerRound ? true : undefined), 'all leases to be left', 10_000);
     clearInterval(leaving);
     const limitMs = 3 * ttlMs + this.#options.electionTimeoutMs + 2_000;
-    await waitFor(`the ends of ${left.length} leases`, limitMs, async () =>
-      left.every(({ instance }) => !this.#byInstance.has(instance)) || this.#breaches.length > 0 ? true : undefined,
-    );
+    await until(async () =>
+      left.every(({ instance }) => !this.#byInstance.has(instance)) || this.#breaches.length > 0 ? true : undefined, `the ends of ${left.length} leases`, limitMs);
     await this.#keep();
     const late = quantile(this.#lateMs.slice(-(this.#ended - endedBefore)), 1).toFixed(0);
     const how = kill ? 'killed' : 'paused';
@@ -184,12 +184,12 @@ export class LeaseRun {
     process.kill(pid, 'SIGSTOP');
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
     process.kill(pid, 'SIGCONT');
-    await waitFor('another leader', 10_000, async () => {
+    await until(async () => {
       const statuses = await this.#options.cluster.statuses();
       const named = new Set([...statuses.values()].map(({ leaderId }) => leaderId));
       const [now] = named;
       return named.size === 1 && now !== '' && now !== leader ? true : undefined;
-    });
+    }, 'another leader', 10_000);
   }
 
   #removed(instance: string, nowMs: number): void {

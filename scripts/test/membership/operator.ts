@@ -4,8 +4,9 @@ import { closeSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSyn
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { isConverged, type Status, StatusClient } from '../../../test/kit/processes/cluster-status.ts';
-import { launcher, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+import { isConverged, type Status, StatusClient } from '../../../test/kit/cluster/cluster-status.ts';
+import { until } from '../../../test/kit/fixtures/waiting.ts';
+import { launcher } from '../../../test/kit/processes/launcher.ts';
 
 const { MemberKind } = rollcall.v1;
 const joinMsMax = 120_000;
@@ -73,29 +74,29 @@ export class Operator {
   /** Resolves with the leader's status once all running members have joined as intended. */
   settled(): Promise<Status> {
     const expected = this.#running.map(({ id, isLearner }) => `${id}${isLearner ? ' learner' : ''}`).join(', ');
-    return waitFor(`the members ${expected}`, joinMsMax, async () => {
+    return until(async () => {
       const running = this.#running;
       const statuses = await Promise.all(running.map(({ address }) => this.#status.ask(address)));
       const leader = statuses.find((status) => status !== undefined && status.leaderId === status.memberId);
       const follow = statuses.every((status) => status !== undefined && status.leaderId === leader?.memberId);
       return leader !== undefined && follow && running.every((member) => isIn(leader, member)) ? leader : undefined;
-    });
+    }, `the members ${expected}`, joinMsMax);
   }
 
   /** Resolves once all running members have the same state. Call it only after writes have stopped. */
   async converged(): Promise<void> {
-    await waitFor('the same state on all members', joinMsMax, async () => {
+    await until(async () => {
       const statuses = await Promise.all(this.#running.map(({ address }) => this.#status.ask(address)));
       const answered = statuses.filter((status) => status !== undefined);
       return answered.length === statuses.length && isConverged(answered) ? true : undefined;
-    });
+    }, 'the same state on all members', joinMsMax);
   }
 
   /** The exit code of a member, once it has ended by itself. */
   async endOf(id: string): Promise<number | null> {
     const member = this.#members.find((one) => one.id === id);
     if (member === undefined) throw new Error(`no member ${id} was started`);
-    await waitFor(`member ${id} to end`, joinMsMax, async () => (member.process.exitCode === null ? undefined : true));
+    await until(async () => (member.process.exitCode === null ? undefined : true), `member ${id} to end`, joinMsMax);
     return member.process.exitCode;
   }
 

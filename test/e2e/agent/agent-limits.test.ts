@@ -6,13 +6,14 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { agentLimits } from '../../../src/agent/limits.ts';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const waitMs = 60_000;
 
 it('serves one token while another has too many queries and idle connections', { timeout: 3 * waitMs }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1, true) });
+  const cluster = new Cluster({ directory, members: await planMembers(1, true) });
   const agent = new AgentProcess(directory, 'one', cluster.members);
   const sockets: Socket[] = [];
   onTestFinished(async () => {

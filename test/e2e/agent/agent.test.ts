@@ -9,13 +9,16 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import type { ServiceEntry } from '../../../src/frontends/consul/shapes.ts';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 
 const register = 'PUT agent/service/register';
 const soon = { timeout: 60_000, interval: 200 };
 let directory: string;
-let running: (AgentProcess | ProcessCluster)[];
+let running: (AgentProcess | Cluster)[];
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-'));
@@ -27,9 +30,9 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-async function start(count: number): Promise<readonly [ProcessCluster, AgentProcess, AgentProcess]> {
+async function start(count: number): Promise<readonly [Cluster, AgentProcess, AgentProcess]> {
   const members = await planMembers(count, true);
-  const cluster = new ProcessCluster({ directory, members });
+  const cluster = new Cluster({ directory, members });
   const agents = [new AgentProcess(directory, 'one', members), new AgentProcess(directory, 'two', members)] as const;
   running.push(cluster, ...agents);
   cluster.startAll();
@@ -144,8 +147,8 @@ it('serves its own services without members, and leaves on SIGTERM', async () =>
 it('over TLS, keeps its certificate to itself and passes on large responses', async () => {
   const members = await planMembers(1, true);
   const { client, configurations } = await makeTls(join(directory, 'tls'), members);
-  const extraConfiguration = `${configurations.get('a')}auth: {administrators: ["cert:example"]}\n`;
-  const cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = `${configurations.get('a')}auth: {administrators: ["cert:example"]}\n`;
+  const cluster = new Cluster({ directory, members, configuration });
   const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
   const agent = new AgentProcess(
     directory,

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli } from './steady-cli.ts';
 
 const scratch = new Scratch();

@@ -2,8 +2,9 @@
 import { Resolver } from 'node:dns/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { devDocument, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 let dev: Awaited<ReturnType<typeof startDev>>;
 

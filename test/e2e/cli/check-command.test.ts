@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 const single = readFileSync(join(root, 'cluster-configs/single.yaml'), 'utf8');

@@ -9,7 +9,8 @@ import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
 import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
-import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const closing: (() => void)[] = [];
 

@@ -8,10 +8,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { storeLogin } from '../../../src/cli/access/stored-login.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { commands } from '../../kit/support/cli/reference-pages.ts';
-import { cli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { cli, testIo } from '../../kit/fixtures/run-cli.ts';
 
 type Shell = 'bash' | 'zsh' | 'fish';
 

@@ -3,9 +3,9 @@ import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { Captured, startCli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { Captured, startCli, testIo } from '../../kit/fixtures/run-cli.ts';
 import { cli, cliWith } from './steady-cli.ts';
 
 const scratch = new Scratch();

@@ -6,7 +6,7 @@ import { text as textOf } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeEach, describe, expect, inject, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli, cliWith } from './steady-cli.ts';
 
 const scratch = new Scratch();

@@ -4,8 +4,8 @@ import { storeRenewal } from '../../../src/cli/access/login-renewal.ts';
 import { storeLogin } from '../../../src/cli/access/stored-login.ts';
 import type { Login } from '../../../src/client/admin/credential-orders.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 /** `MEMBER TOKEN` for each request. */
 const seen: string[] = [];

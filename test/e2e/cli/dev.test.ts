@@ -3,9 +3,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { freePortRange } from '../../kit/fixtures/free-ports.ts';
 import { root } from '../../kit/project/project.ts';
-import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { devDocument, RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
 
 const addressesIn = (text: string): object => JSON.parse(devDocument.exec(text)?.[0] ?? '{}') as object;
 

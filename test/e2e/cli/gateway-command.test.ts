@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { FakeMember } from '../../kit/doubles/fake-member.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 const file = scratch.file('gateway.yaml');

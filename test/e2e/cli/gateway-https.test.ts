@@ -6,8 +6,9 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createCa, issue } from '../../../src/server/certificate-authority.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 it("a gateway accepts a certificate for the service's name, or for its serverName", async () => {
   const nowMs = Date.now();

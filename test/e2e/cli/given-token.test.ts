@@ -2,8 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { devDocument, type RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 const file = scratch.file('consul.token');

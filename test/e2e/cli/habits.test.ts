@@ -1,9 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { type RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { type CliResult, cli, startCli } from '../../kit/support/cli/run-cli.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { type CliResult, cli, startCli } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 let dev: RollcallProcess;

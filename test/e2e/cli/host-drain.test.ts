@@ -10,12 +10,14 @@ import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { type CliResult, cli } from '../../kit/support/cli/run-cli.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { type CliResult, cli } from '../../kit/fixtures/run-cli.ts';
 import { soon } from '../../kit/support/remote/places.ts';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let follower: string;
 let admin: RollcallClient;
 let team: RollcallClient;
@@ -24,8 +26,8 @@ let lastPort = 0;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-hosts-'));
-  const extraConfiguration = 'auth: {administrators: [anonymous]}\n';
-  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
+  const configuration = 'auth: {administrators: [anonymous]}\n';
+  cluster = new Cluster({ directory, members: await planMembers(3), configuration });
   cluster.startAll();
   const { leaderId } = await cluster.whole(60_000);
   follower = `127.0.0.1:${
@@ -48,7 +50,7 @@ beforeAll(async () => {
   }
   await admin.access.enforce('on');
   team = new RollcallClient({ servers: follower, token: tokens.team, callTimeoutMs: 60_000 });
-  await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 11 || undefined);
+  await until(async () => (await admin.status()).featureLevel >= 11 || undefined, 'the feature level');
 });
 
 afterAll(async () => {

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 let dev: Awaited<ReturnType<typeof startDev>>;
 let client: RollcallClient;

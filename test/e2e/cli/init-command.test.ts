@@ -7,8 +7,8 @@ import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { caDays, issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { loadConfig } from '../../../src/server/config.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 afterAll(() => scratch.remove());

@@ -1,8 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { cli } from './steady-cli.ts';
 
 interface Members {

@@ -7,12 +7,14 @@ import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ownReasons } from '../../../src/client/client-error.ts';
 import type { Session } from '../../../src/client/session/session-types.ts';
-import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { ClusterDouble } from '../../kit/support/cli/cluster-double.ts';
 import { folder } from '../../kit/support/cli/reference-pages.ts';
 import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
-import { devDocument, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, cliWith, startCli } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli, cliWith, startCli } from '../../kit/fixtures/run-cli.ts';
 
 describe('the error reasons in docs/reference/json.md', () => {
   it('list every client and CLI reason once', () => {

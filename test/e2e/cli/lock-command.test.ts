@@ -2,8 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const started: RollcallProcess[] = [];
@@ -30,10 +31,10 @@ const lock = (name: string, script: string, ...options: readonly string[]): Roll
   start('lock', name, ...options, '--', '/bin/sh', '-c', script);
 
 const waits = (name: string): Promise<true> =>
-  waitFor(`somebody to wait for ${name}`, 50_000, async () => {
+  until(async () => {
     const { locks } = await client.listLocks({ prefix: name });
     return locks[0]?.waiting === 1 || undefined;
-  });
+  }, `somebody to wait for ${name}`);
 
 describe('rollcall lock', () => {
   it('serializes commands, gives them increasing fencing tokens, and returns their exit codes', async () => {
@@ -79,10 +80,10 @@ describe('rollcall lock', () => {
     const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
     await each.says(/^\d+\n/);
     const pid = Number.parseInt(each.stdout, 10);
-    const guard = await waitFor('its guard', 50_000, async () => {
+    const guard = await until(async () => {
       const lines = spawnSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).stdout.split('\n');
       return lines.find((line) => line.includes('kill -s KILL') && line.endsWith(` ${pid}`));
-    });
+    }, 'its guard');
     // The guard's last arguments are the seconds to wait and the process group.
     expect(Number(guard.split(' ').at(-2))).toBeLessThan(5);
     each.signal(signal);

@@ -11,13 +11,15 @@ import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
-import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { soon } from '../../kit/support/remote/places.ts';
 
 const { v1 } = rollcall;
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let admin: RollcallClient;
 
 function addressOf(member: number): string {
@@ -58,8 +60,8 @@ async function versionMetrics(token?: string): Promise<string> {
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-map-'));
-  const extraConfiguration = 'auth: {administrators: [anonymous]}\n';
-  cluster = new ProcessCluster({ directory, members: await planMembers(3, true), extraConfiguration });
+  const configuration = 'auth: {administrators: [anonymous]}\n';
+  cluster = new Cluster({ directory, members: await planMembers(3, true), configuration });
   cluster.startAll();
   await cluster.whole(30_000);
   admin = new RollcallClient({ servers: addressOf(0) });

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
-import { cli, startCli } from '../../kit/support/cli/run-cli.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
+import { cli, startCli } from '../../kit/fixtures/run-cli.ts';
 import { slownessWarnings } from '../../kit/support/docs/reader.ts';
 
 /** `rollcall` in a process of its own. */

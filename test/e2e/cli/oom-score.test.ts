@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 
 const file = '/proc/self/oom_score_adj';
 const probe = `import { readFileSync } from 'node:fs';

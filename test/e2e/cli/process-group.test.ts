@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const started: RollcallProcess[] = [];

@@ -1,6 +1,6 @@
 // Commands when one member is powered off, so that packets to it are silently dropped.
 import { afterEach, beforeEach, expect, inject, it } from 'vitest';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 

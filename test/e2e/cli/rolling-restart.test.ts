@@ -3,9 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const services = 20;
 const callers = 20;
@@ -24,10 +26,10 @@ process.once('SIGTERM', () => server.close(() => process.exit(0)));
 
 const scratch = new Scratch();
 const running: RollcallProcess[] = [];
-let cluster: ProcessCluster;
+let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = new ProcessCluster({ directory: scratch.path, members: await planMembers(3) });
+  cluster = new Cluster({ directory: scratch.path, members: await planMembers(3) });
   cluster.startAll();
   await cluster.leader(50_000);
 });

@@ -4,9 +4,10 @@ import { hostname } from 'node:os';
 import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance } from '../../../src/client/types.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const started: RollcallProcess[] = [];

@@ -5,8 +5,9 @@ import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { writeSettings } from '../../../src/cli/run/run-settings.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const started: RollcallProcess[] = [];

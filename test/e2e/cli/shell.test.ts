@@ -5,9 +5,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeEach, describe, expect, inject, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
-import { devDocument, RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { devDocument, RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const address = inject('members');

@@ -5,8 +5,8 @@ import { NewFile } from '../../../src/base/new-file.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 import { cli, cliWith } from './steady-cli.ts';
 
 const scratch = new Scratch();

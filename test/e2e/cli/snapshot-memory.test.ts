@@ -5,13 +5,15 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { fillLarge } from '../../kit/processes/large-state.ts';
-import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 
 const mib = 1024 * 1024;
 
 it('saves and verifies a large backup in about the memory of an empty one', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-snapshot-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+  const cluster = new Cluster({ directory, members: await planMembers(1) });
   onTestFinished(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { removeLogin, readLogin, storeLogin } from '../../../src/cli/access/stored-login.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 it('a user without a home directory is told which variable to set, and can then log in', () => {
   const scratch = new Scratch();

@@ -1,8 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { readText } from '../../kit/project/project.ts';
-import { RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { serve } from '../../kit/support/sync/helpers.ts';
 
 it('a file without `export` only reads its registry, and `sync remove` does not contact it', async () => {

@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const tokenFile = scratch.file('token');

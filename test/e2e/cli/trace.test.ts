@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import { ChattyService } from '../../kit/support/gateway/chatty-service.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { type Place, startPlace } from '../../kit/support/remote/places.ts';
 
 let here: Place;

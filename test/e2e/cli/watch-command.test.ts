@@ -4,9 +4,9 @@ import { pipeline } from 'node:stream';
 import { afterAll, afterEach, describe, expect, inject, it, onTestFinished } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
 const started: RollcallProcess[] = [];
@@ -39,10 +39,10 @@ async function register(service: string, id: string, tags: readonly string[] = [
 
 /** Waits for a complete list: the watchers of a stalled member are left out. */
 function watchersOf(...query: Parameters<RollcallClient['listWatchers']>) {
-  return waitFor('the watchers of all members', 50_000, async () => {
+  return until(async () => {
     const { silentMembers, watchers } = await client.listWatchers(...query);
     return silentMembers.length === 0 ? watchers : undefined;
-  });
+  }, 'the watchers of all members');
 }
 
 /** A program that appends its input to a file, one line per run, and then runs `more`. */

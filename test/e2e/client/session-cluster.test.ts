@@ -5,7 +5,8 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
@@ -13,7 +14,7 @@ import type { ClientError } from '../../../src/client/client-error.ts';
 import type { LostInstance, Restored, Session, SessionOptions } from '../../../src/client/session/session-types.ts';
 import type { InstanceInput, WatchEvent } from '../../../src/client/types.ts';
 import type { Watch } from '../../../src/client/watch/watch.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 /** Several members start at once, and the machine may have other work. */
 const startedWithinMs = 60_000;
@@ -21,13 +22,13 @@ const startedWithinMs = 60_000;
 const shortTtlMs = 6_000;
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 const clients: RollcallClient[] = [];
 const relays: Relay[] = [];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-session-cluster-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new Cluster({ directory, members: await planMembers(3) });
   cluster.startAll();
   await cluster.leader(startedWithinMs);
 }, startedWithinMs);

@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { blocksOf, type Step, stepsOf } from '../../kit/support/docs/page-blocks.ts';
 import { comparable, patternOf } from '../../kit/support/docs/reader.ts';

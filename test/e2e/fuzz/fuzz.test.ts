@@ -4,7 +4,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import type { World } from '../../kit/fuzz/cases.ts';
 import { callCases } from '../../kit/fuzz/call-cases.ts';
 import { Draw } from '../../kit/fuzz/draw.ts';
@@ -17,7 +19,7 @@ import { corpus } from './corpus.ts';
 
 const seed = 20_261_121 % 2 ** 21;
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let run: FuzzRun;
 let stopping = false;
 const breaches: string[] = [];
@@ -29,7 +31,7 @@ beforeAll(async () => {
     run.stop();
     breaches.push(`member ${id} ended (${code}); its last words: ${cluster.logTail(id, 2)}`);
   };
-  cluster = new ProcessCluster({ directory, members: await planMembers(1), extraConfiguration: withoutChecks, onExit });
+  cluster = new Cluster({ directory, members: await planMembers(1), configuration: withoutChecks, onExit });
   cluster.startAll();
   await cluster.leader(50_000);
   const onBreach = (text: string): void => void breaches.push(text);
@@ -92,11 +94,11 @@ describe('a member', () => {
   it('leaks nothing, logs no errors and keeps running', async () => {
     run.close();
     const { id, http } = must(cluster.members[0], 'the member');
-    await waitFor('all streams to have ended', 50_000, async () => {
+    await until(async () => {
       const text = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
       const names = ['rollcall_grpc_open_streams', 'rollcall_watches', 'rollcall_api_calls_in_flight'];
       return names.every((name) => sumOf(text, name) === 0) ? true : undefined;
-    });
+    }, 'all streams to have ended');
     const lines = readFileSync(cluster.logFileOf(id), 'utf8').trimEnd().split('\n');
     expect(lines.filter((line) => !/^\{"level":"(?:info|warn)",.*\}$/.test(line))).toEqual([]);
     expect(cluster.isRunning(id)).toBe(true);

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { SecureCluster, waiting } from '../../kit/support/identity/secure-cluster.ts';
 
 let cluster: SecureCluster;

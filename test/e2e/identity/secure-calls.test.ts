@@ -6,8 +6,8 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { identityPathsIn } from '../../../src/identity/identity-directory.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { sleep } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 import { SecureCluster, waiting } from '../../kit/support/identity/secure-cluster.ts';
 

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { FakeMember, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { type Place, soon, startPlace } from '../../kit/support/remote/places.ts';
 
 let here: Place;

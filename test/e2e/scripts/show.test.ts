@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { isAlive, readRunRecord } from '../../../scripts/demo/run-record.ts';
 import { steps } from '../../../scripts/demo/steps.ts';
 import { root } from '../../kit/project/project.ts';
@@ -42,7 +42,7 @@ class ShowProcess {
   async printed(text: string, timeoutMs: number): Promise<void> {
     const look = (): Promise<true | undefined> => Promise.resolve(this.output.includes(text) ? true : undefined);
     try {
-      await waitFor(`"${text}"`, timeoutMs, look);
+      await until(look, `"${text}"`);
     } catch (error) {
       throw new Error(`printed so far: ${this.output}`, { cause: error });
     }

@@ -9,13 +9,15 @@ import { allMethods, type Method } from '../../../src/registry/api/methods/all.t
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { RegistrationOptions } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { requests } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
 const day = 86_400_000;
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let address: string;
 let admin: RollcallClient;
 const issuer = 'https://kubernetes.test';
@@ -54,15 +56,15 @@ beforeAll(async () => {
       .sign(privateKey);
   const trusted = `{ issuer: "${issuer}", audience: rollcall, algorithms: [ES256], keys: keys.json }`;
   const auth = `auth:\n  administrators: [token:root]\n  jwt:\n    - ${trusted}\n`;
-  const extraConfiguration = `${auth}audit:\n  file: audit.jsonl\n`;
+  const configuration = `${auth}audit:\n  file: audit.jsonl\n`;
   const members = await planMembers(1, true);
   // Create the first tokens while anonymous callers are administrators.
-  const open = new ProcessCluster({ directory, members, extraConfiguration: 'auth: {administrators: [anonymous]}\n' });
+  const open = new Cluster({ directory, members, configuration: 'auth: {administrators: [anonymous]}\n' });
   open.startAll();
   await open.leader(60_000);
   address = open.clientAddresses.join(',');
   const anybody = new RollcallClient({ servers: address });
-  await waitFor('the feature level', 30_000, async () => (await anybody.status()).featureLevel >= 8 || undefined);
+  await until(async () => (await anybody.status()).featureLevel >= 8 || undefined, 'the feature level');
   for (const name of ['root', 'web', 'reader', 'none', 'other', 'keys', 'revoked']) {
     tokens.set(name, (await anybody.access.createToken({ name, ttlMs: day })).token);
   }
@@ -70,7 +72,7 @@ beforeAll(async () => {
   await anybody.access.revokeToken('revoked');
   anybody.close();
   await open.stop();
-  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  cluster = new Cluster({ directory, members, configuration });
   cluster.startAll();
   await cluster.leader(60_000);
   admin = clientOf('root');
@@ -336,7 +338,7 @@ it('a session keeps its instances while its token expires or is revoked, if the 
   const register = (id: string) => session.register({ service: name, id, endpoints });
   await register('a');
   give(await admin.access.createToken({ name, ttlMs: day, renew: true }));
-  await waitFor('the end of the first stream', 30_000, async () => broken.length === 1 || undefined);
+  await until(async () => broken.length === 1 || undefined, 'the end of the first stream');
   expect(Date.now()).toBeGreaterThanOrEqual(first.expiresMs);
   await register('b');
   give(await admin.access.createToken({ name, ttlMs: day, renew: true }));
@@ -344,7 +346,7 @@ it('a session keeps its instances while its token expires or is revoked, if the 
   const [second, third] = (await admin.access.tokens()).filter((token) => token.name === name);
   expect(third).toBeDefined();
   expect(await admin.access.revokeToken({ id: second?.id ?? '' })).toBe(true);
-  await waitFor('the end of the second stream', 30_000, async () => broken.length === 2 || undefined);
+  await until(async () => broken.length === 2 || undefined, 'the end of the second stream');
   await register('c');
   const { changes } = await admin.history({ service: name });
   expect(changes.map(({ key, kind }) => `${key.id} ${kind}`)).toEqual(['c registered', 'b registered', 'a registered']);
@@ -470,10 +472,10 @@ it('the history and the audit log record who changed what, but no token', async 
     ['removed', 'token:web', 'no longer needed'],
     ['registered', 'token:web', ''],
   ]);
-  const lines = await waitFor('the audit log', 10_000, async () => {
+  const lines = await until(async () => {
     const text = readFileSync(join(directory, 'audit.jsonl'), 'utf8');
     return text.includes('no longer needed') ? text : undefined;
-  });
+  }, 'the audit log');
   expect(lines).toContain('"actor":"token:web"');
   expect(lines).toContain('PERMISSION_DENIED');
   const log = readFileSync(cluster.logFileOf('a'), 'utf8');

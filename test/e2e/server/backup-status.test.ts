@@ -2,15 +2,16 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 it('status reports why a scheduled backup failed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-backup-status-'));
   const file = join(directory, 'no-directory');
   writeFileSync(file, '');
-  const extraConfiguration = `backup: { directory: ${file} }`;
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1), extraConfiguration });
+  const configuration = `backup: { directory: ${file} }`;
+  const cluster = new Cluster({ directory, members: await planMembers(1), configuration });
   try {
     cluster.startAll();
     await cluster.leader(60_000);

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import type { ServiceError } from '@grpc/grpc-js';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
@@ -20,12 +22,12 @@ const mib = 1024 * 1024;
 const lanes = 32;
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let clients: RawClient[];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-bad-input-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+  cluster = new Cluster({ directory, members: await planMembers(1) });
   clients = [];
   cluster.startAll();
   await cluster.leader(50_000);
@@ -235,12 +237,12 @@ describe('after a flood of bad input', () => {
     // A member that kept a fourth of what it was sent would fail; a young generation that has grown (up to 48 MiB) and
     // buffers that are not collected yet would not.
     const roomBytes = sentBytes / 4;
-    const held = await waitFor('the memory of the flood', 50_000, async () => {
+    const held = await until(async () => {
       // A member that has nothing to do hardly allocates, and V8 collects nothing then.
       await flood(mib);
       const bytes = residentBytes() - before;
       return bytes <= roomBytes ? bytes : undefined;
-    });
+    }, 'the memory of the flood');
     expect(held).toBeLessThanOrEqual(roomBytes);
     await stillServes();
   });
@@ -276,11 +278,11 @@ describe('watches of one connection', () => {
       must(streams[stream], 'stream').write(Buffer.from(bytes));
     };
     for (let i = 0; i < 500; i++) for (const stream of [0, 1]) create(stream, i + 1);
-    await waitFor('1,000 snapshots', 50_000, async () => (snapshots === 1_000 ? true : undefined));
+    await until(async () => (snapshots === 1_000 ? true : undefined), '1,000 snapshots');
     create(1, 501);
-    await waitFor('the refusal', 50_000, async () => (ends.length === 1 ? true : undefined));
+    await until(async () => (ends.length === 1 ? true : undefined), 'the refusal');
     create(2, 1);
-    await waitFor('the snapshot of the other connection', 50_000, async () => (snapshots === 1_001 ? true : undefined));
+    await until(async () => (snapshots === 1_001 ? true : undefined), 'the snapshot of the other connection');
     expect(ends).toEqual(['1 OVERLOADED']);
     for (const stream of streams) stream.cancel();
   });

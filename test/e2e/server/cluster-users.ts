@@ -3,7 +3,9 @@ import { promisify } from 'node:util';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Lock } from '../../../src/client/locks/lock-types.ts';
 import type { Watch } from '../../../src/client/watch/watch.ts';
-import { launcher, type ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { type Cluster } from '../../kit/cluster/cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 
 const endpoints = [{ name: 'main', protocol: 'tcp', address: '127.0.0.1', port: 80 }];
 
@@ -36,7 +38,7 @@ export class ClusterUsers {
   }
 
   /** Registers `count` persistent instances. */
-  static async of(cluster: ProcessCluster, count: number): Promise<ClusterUsers> {
+  static async of(cluster: Cluster, count: number): Promise<ClusterUsers> {
     const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
     await client.openSession({ ttlMs: 10_000 }).register({ service: 'kept', id: 'one', endpoints });
     const users = new ClusterUsers(client, client.watch({ service: 'web' }), await client.lock('job'));
@@ -60,14 +62,14 @@ export class ClusterUsers {
       const { members } = await this.client.cluster.members();
       return members.flatMap(({ kind, memberId }) => (kind === 'voter' ? [memberId] : [])).join(' ');
     };
-    await waitFor('three voters', 60_000, async () => (await voters()) === 'a b c' || undefined);
+    await until(async () => (await voters()) === 'a b c' || undefined, 'three voters', 60_000);
     await this.#lost;
     await this.register('late');
     await this.seen(count + 1);
-    await waitFor('the session to be there again', 30_000, async () => {
+    await until(async () => {
       const { instances } = await this.client.discover({ service: 'kept' });
       return instances.length === 1 || undefined;
-    });
+    }, 'the session to be there again', 30_000);
   }
 
   /** The fencing tokens of the lock, before and now. */

@@ -7,19 +7,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { type MemberPlan, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { type MemberPlan, planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { root } from '../../kit/project/project.ts';
 
 describe.each([true, false])('a member with consensusThread: %s', (consensusThread) => {
   let directory: string;
   let plan: MemberPlan;
-  let cluster: ProcessCluster;
+  let cluster: Cluster;
 
   beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), 'rollcall-consensus-thread-'));
     plan = must((await planMembers(1))[0], 'a member');
-    const extraConfiguration = `consensusThread: ${consensusThread}`;
-    cluster = new ProcessCluster({ directory, members: [plan], extraConfiguration });
+    const configuration = `consensusThread: ${consensusThread}`;
+    cluster = new Cluster({ directory, members: [plan], configuration });
   });
 
   afterEach(async () => {
@@ -48,20 +50,20 @@ describe.each([true, false])('a member with consensusThread: %s', (consensusThre
     cluster.start('a');
     await cluster.leader(50_000);
     // By itself a leader begins its term, raises the feature level, and draws the first id of a lease.
-    const last = await waitFor('all that a new cluster writes', 50_000, async () => {
+    const last = await until(async () => {
       const { featureLevel, featureLevelMax, appliedIndex } = (await cluster.statusOf('a')) ?? {};
       const applied = Number(appliedIndex ?? 0);
       return featureLevel === featureLevelMax && applied >= 3 ? applied : undefined;
-    });
+    }, 'all that a new cluster writes');
     await cluster.kill('a', 'SIGTERM');
     const data = cluster.dataDirectoryOf('a');
     cpSync(join(data, 'log'), join(directory, 'log-before'), { recursive: true });
     // Each start appends the entry by which its term begins.
     cluster.start('a');
-    await waitFor('a flush of the next term', 50_000, async () => {
+    await until(async () => {
       const status = await cluster.statusOf('a');
       return Number(status?.flushedIndex ?? 0) > last ? true : undefined;
-    });
+    }, 'a flush of the next term');
     await cluster.kill('a', 'SIGTERM');
     rmSync(join(data, 'log'), { recursive: true });
     cpSync(join(directory, 'log-before'), join(data, 'log'), { recursive: true });

@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { freePortRange } from '../../kit/fixtures/free-ports.ts';
 
 let dev: RollcallProcess;
 let url: string;

@@ -2,9 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { devDocument, type RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let dev: RollcallProcess;
 let url: string;
@@ -48,7 +49,7 @@ beforeAll(async () => {
   server = ports.server;
   url = `http://${ports.web}`;
   client = new RollcallClient({ servers: [server] });
-  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 9 || undefined);
+  await until(async () => (await client.status()).featureLevel >= 9 || undefined, 'the feature level');
 });
 
 afterAll(async () => {

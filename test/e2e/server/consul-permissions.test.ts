@@ -4,10 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 /** The text of each token, by its name. The root has none. */
 const tokens = new Map<string, string>();
 
@@ -22,12 +24,12 @@ const statusOf = async (...args: Parameters<typeof call>): Promise<number> => (a
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-consul-rights-'));
-  const extraConfiguration = 'auth: {administrators: [anonymous]}\n';
-  cluster = new ProcessCluster({ directory, members: await planMembers(1, true), extraConfiguration });
+  const configuration = 'auth: {administrators: [anonymous]}\n';
+  cluster = new Cluster({ directory, members: await planMembers(1, true), configuration });
   cluster.startAll();
   await cluster.leader(60_000);
   const root = new RollcallClient({ servers: cluster.clientAddresses });
-  await waitFor('the feature level', 30_000, async () => (await root.status()).featureLevel >= 8 || undefined);
+  await until(async () => (await root.status()).featureLevel >= 8 || undefined, 'the feature level');
   for (const name of ['web', 'none']) tokens.set(name, (await root.access.createToken({ name, ttlMs: 60_000 })).token);
   const rules = [{ service: 'web', verbs: ['read', 'register'] }] as const;
   await root.access.putRole({ name: 'web', rules, identities: ['token:web'] });

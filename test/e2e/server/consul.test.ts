@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 let dev: RollcallProcess;
 let url: string;
@@ -179,7 +180,7 @@ describe('the Consul API', () => {
 it('uses the cluster name as its only datacenter', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-datacenter-'));
   const members = await planMembers(1, true);
-  const cluster = new ProcessCluster({ directory, members, extraConfiguration: 'clusterName: eu-west' });
+  const cluster = new Cluster({ directory, members, configuration: 'clusterName: eu-west' });
   onTestFinished(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true });

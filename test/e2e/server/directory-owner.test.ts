@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { checkOwner } from '../../../src/server/directory-owner.ts';
-import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { rollcall } from './cluster-users.ts';
 
 const user = 1234;
@@ -20,7 +22,7 @@ beforeEach((context) => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 it("recover and restore reject another user's directory, and write nothing", async () => {
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+  const cluster = new Cluster({ directory, members: await planMembers(1) });
   try {
     cluster.startAll();
     await cluster.leader(60_000);
@@ -45,7 +47,7 @@ it('a member names the file that root left in its directory, and the remedy', as
   if (spawnSync('test', ['-r', launcher, '-a', '-x', process.execPath], { uid: user, gid: user }).status !== 0) {
     context.skip('needs a build and a Node.js that other users may run');
   }
-  await new ProcessCluster({ directory, members: await planMembers(1) }).stop();
+  await new Cluster({ directory, members: await planMembers(1) }).stop();
   mkdirSync(join(data, 'state'), { recursive: true });
   for (const path of [directory, data, join(data, 'state')]) chownSync(path, user, user);
   const file = join(data, 'state', 'CURRENT-STATE');

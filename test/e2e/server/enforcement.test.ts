@@ -6,8 +6,10 @@ import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { requests } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
@@ -15,7 +17,7 @@ const same = (bytes: Buffer): Buffer => bytes;
 /** Nothing renews these sessions, and they must not expire before enforcement ends them. */
 const openSession = v1.SessionRequest.encode({ open: { ttlMs: 600_000 } }).finish();
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-switched-on-'));
-let cluster: ProcessCluster;
+let cluster: Cluster;
 /** Has a certificate. All others here use plaintext on the machine of the member, and are anonymous. */
 let admin: RollcallClient;
 let grpc: Client;
@@ -25,12 +27,12 @@ beforeAll(async () => {
   const members = await planMembers(1, true);
   const { configurations, client } = await makeTls(join(directory, 'tls'), members);
   const administrators = 'auth: { administrators: [cert:example] }\n';
-  const extraConfiguration = new Map([...configurations].map(([id, lines]) => [id, `${administrators}${lines}`]));
-  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = new Map([...configurations].map(([id, lines]) => [id, `${administrators}${lines}`]));
+  cluster = new Cluster({ directory, members, configuration });
   cluster.startAll();
   const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
   admin = new RollcallClient({ servers: cluster.clientAddresses, tls, callTimeoutMs: 60_000 });
-  await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 7 || undefined);
+  await until(async () => (await admin.status()).featureLevel >= 7 || undefined, 'the feature level');
   grpc = new Client(cluster.clientAddresses[0] ?? '', credentials.createInsecure());
   web = `http://127.0.0.1:${members[0]?.web}/api/v1`;
   await admin.lock('web');
@@ -99,10 +101,10 @@ async function openLockWait(): Promise<Opened> {
     });
   // On a busy machine, the member may send a waiting caller away for a moment.
   const ended = wait().then((end) => (end.startsWith('this member has lost contact') ? wait() : end));
-  await waitFor('the wait for the lock', 10_000, async () => {
+  await until(async () => {
     const { locks } = await admin.listLocks();
     return locks[0]?.waiters.length === 1 || undefined;
-  });
+  }, 'the wait for the lock');
   return { ended };
 }
 

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { canMakeDisks, makeDisk, removeDisk } from '../../kit/chaos/places/small-disks.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const diskBytes = 128 * 2 ** 20;
 const waitMs = 60_000;
@@ -37,7 +38,7 @@ const filler = `
 
 describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240_000 }, () => {
   let directory: string;
-  let cluster: ProcessCluster;
+  let cluster: Cluster;
   let client: RollcallClient;
   const fillBefore = (path: string, existing: string) =>
     writeFileSync(join(directory, 'trigger'), `${path} ${existing}`);
@@ -48,10 +49,10 @@ describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240
     directory = mkdtempSync(join(tmpdir(), 'rollcall-filling-'));
     writeFileSync(join(directory, 'filler.cjs'), filler);
     for (const name of ['trigger', 'attempts']) writeFileSync(join(directory, name), '');
-    cluster = new ProcessCluster({
+    cluster = new Cluster({
       directory,
       members: await planMembers(3),
-      extraConfiguration: 'storage:\n  logKeepBytes: 1 MiB',
+      configuration: 'storage:\n  logKeepBytes: 1 MiB',
       environmentOf: (id) => (id === 'c' ? { NODE_OPTIONS: '--require ./filler.cjs' } : {}),
     });
     client = new RollcallClient({ servers: cluster.clientAddresses.slice(0, 2), callTimeoutMs: waitMs });

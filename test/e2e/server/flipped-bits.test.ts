@@ -6,7 +6,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { type MemberPlan, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { type MemberPlan, planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 
 const random = new SeededRandom(firstSeed);
@@ -14,14 +16,14 @@ const instances = 300;
 const flips = cases(25);
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let client: RollcallClient;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-flips-'));
   // The log is compacted, so a lost state cannot be rebuilt from it.
-  const extraConfiguration = 'storage:\n  segmentBytes: 4MiB\n  logKeepBytes: 1MiB';
-  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
+  const configuration = 'storage:\n  segmentBytes: 4MiB\n  logKeepBytes: 1MiB';
+  cluster = new Cluster({ directory, members: await planMembers(3), configuration });
   cluster.startAll();
   await cluster.leader(60_000);
   client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
@@ -34,10 +36,10 @@ beforeAll(async () => {
     });
     await client.batchRegister({ instances: ten, lifetime: { persistent: true } });
   }
-  await waitFor('a cut of the log', 60_000, async () => {
+  await until(async () => {
     const { firstKeptIndex = 0 } = (await cluster.statusOf('c')) ?? {};
     return Number(firstKeptIndex) > 1 ? true : undefined;
-  });
+  }, 'a cut of the log');
 });
 
 afterAll(async () => {
@@ -89,9 +91,8 @@ it(
       cluster.start(member.id);
       // A short timeout notices an exit soon, but a busy machine needs longer for a response of 2.4 MB.
       let attempts = 0;
-      const response = await waitFor(`an answer after a flip in ${file}`, 60_000, () =>
-        answerOf(member, 300 * ++attempts),
-      );
+      const response = await until(() =>
+        answerOf(member, 300 * ++attempts), `an answer after a flip in ${file}`);
       if (response === 'ended') {
         expect(file).toBe('identity.json');
         expect(cluster.logTail(member.id, 3)).toContain(file);
@@ -101,12 +102,11 @@ it(
         cluster.join(member, ['--learner']);
         // Rejected until the member has joined and caught up.
         const replacement = { memberId: lost, byMemberId: member.id };
-        await waitFor('the new member in its place', 60_000, () =>
+        await until(() =>
           client.cluster.replaceMember(replacement).then(
             () => true,
             () => undefined,
-          ),
-        );
+          ), 'the new member in its place');
       } else expect([file, response]).toEqual([file, instances]);
       await cluster.converged(60_000);
     }

@@ -5,7 +5,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
 import { instanceOf, reasonOf, RegistryCaller } from './registry-caller.ts';
@@ -15,7 +17,7 @@ const fileBytesMax = 256 * 1024;
 const lanes = 4;
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let caller: RegistryCaller;
 let exits: (number | null)[];
 
@@ -23,7 +25,7 @@ beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-full-disk-'));
   exits = [];
   const members = await planMembers(1);
-  cluster = new ProcessCluster({ directory, members, onExit: (_id, code) => exits.push(code) });
+  cluster = new Cluster({ directory, members, onExit: (_id, code) => exits.push(code) });
   cluster.startAll();
   await cluster.leader(50_000);
   caller = new RegistryCaller(must(cluster.clientAddresses[0], 'address'));
@@ -86,7 +88,7 @@ describe('a member with a full disk', () => {
     const room = await registerUntilCount(20);
     limitFiles(fileBytesMax);
     const { acknowledged, failed } = await registerUntilRefused('last');
-    await waitFor('the end of the member', 50_000, async () => (exits.length === 1 ? true : undefined));
+    await until(async () => (exits.length === 1 ? true : undefined), 'the end of the member');
     expect(exits).toEqual([1]);
     const [fatal, ...others] = fatalLines();
     expect(others).toEqual([]);
@@ -110,7 +112,7 @@ describe('a member with a full disk', () => {
     await cluster.kill('a', 'SIGKILL');
     // Startup recreates the 4 MiB spare file, which only partly fits.
     startLimited(fileBytesMax);
-    await waitFor('the end of the member', 50_000, async () => (exits.length === 2 ? true : undefined));
+    await until(async () => (exits.length === 2 ? true : undefined), 'the end of the member');
     expect(exits[1]).toBe(1);
     expect(fatalLines().at(-1)?.msg).toMatch(/\.seg: could not write: (?:short write|EFBIG)/);
     cluster.start('a');
@@ -127,8 +129,7 @@ async function registerUntilCount(count: number): Promise<string[]> {
 
 async function foundIds(): Promise<string[]> {
   // The connection of before may not be back yet.
-  const response = await waitFor('an answer', 50_000, () =>
-    caller.discover({ service: 'full' }).catch(() => undefined),
-  );
+  const response = await until(() =>
+    caller.discover({ service: 'full' }).catch(() => undefined), 'an answer');
   return response.instances.map(({ spec }) => spec?.id ?? '');
 }

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterAll, expect, inject, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { InstanceReport } from '../../../src/client/types.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const client = new RollcallClient({ servers: inject('members') });
 const service = 'health-checks';
@@ -25,10 +25,10 @@ async function register(id: string, port: number): Promise<void> {
 
 /** Waits until the report of an instance is as wanted, and returns it. */
 function reported(id: string, isWanted: (report: InstanceReport) => boolean): Promise<InstanceReport> {
-  return waitFor(`the report of ${id}`, 30_000, async () => {
+  return until(async () => {
     const { instances } = await client.explain(service, { id });
     return instances.find(isWanted);
-  });
+  }, `the report of ${id}`);
 }
 
 it('an instance is callable while its port accepts connections', async () => {

@@ -7,7 +7,7 @@ import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts
 import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
 import { eventPaths } from '../../../src/frontends/http/event-paths.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { requests } from '../../kit/support/api/methods.ts';
 
 let dev: RollcallProcess;
@@ -17,10 +17,10 @@ beforeAll(async () => {
   ({ process: dev } = await startDev());
   const { web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string };
   url = `http://${web}`;
-  await waitFor('the feature level', 30_000, async () => {
+  await until(async () => {
     const [, status] = await post('cluster/status', {});
     return Number((status as { featureLevel: string }).featureLevel) >= 7 || undefined;
-  });
+  }, 'the feature level');
 });
 
 afterAll(() => dev.kill());

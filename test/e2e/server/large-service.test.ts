@@ -3,7 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, slowElections, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -14,13 +17,13 @@ const instances = 10_000;
 const batch = 1_000;
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let callers: RegistryCaller[];
 const ids = Array.from({ length: instances }, (_, i) => `i${String(i).padStart(5, '0')}`);
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-large-service-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration: slowElections });
+  cluster = new Cluster({ directory, members: await planMembers(3), configuration: slowElections });
   cluster.startAll();
   await cluster.leader(50_000);
   callers = cluster.clientAddresses.map((address) => new RegistryCaller(address));
@@ -63,7 +66,7 @@ describe('a service of 10,000 instances', () => {
       .watch()
       .create({ watchId: 1, service: 'large', once: true })
       .halfClose();
-    await waitFor('the end of the snapshot', 50_000, async () => reader.code);
+    await until(async () => reader.code, 'the end of the snapshot');
     const parts = reader.of(1);
     const found = parts.flatMap(({ events }) => events.map(({ instance }) => instance?.spec?.id));
     expect(found).toEqual(ids);

@@ -24,13 +24,15 @@ import { checkpointKey, decodeEnvelope, encodeEnvelope } from '../../../src/core
 import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import type { StateCheckpoint } from '../../../src/core/storage/state/state-store.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const instances = 600;
 const lostText = 'the stored state cannot be used';
 const rebuiltText = 'rebuilt from the startup cache';
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 
 afterEach(async () => {
   await cluster.stop();
@@ -40,9 +42,9 @@ afterEach(async () => {
 /** Starts members with a state that is large enough for a startup cache. */
 async function startFilled(members: number, settings = ''): Promise<void> {
   // On a busy machine, the default may leave no time for the startup cache.
-  const extraConfiguration = `stopGraceMs: 60000\n${settings}`;
+  const configuration = `stopGraceMs: 60000\n${settings}`;
   directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
-  cluster = new ProcessCluster({ directory, extraConfiguration, members: await planMembers(members) });
+  cluster = new Cluster({ directory, configuration, members: await planMembers(members) });
   cluster.startAll();
   await cluster.leader(60_000);
   await fillLarge(cluster, instances);
@@ -87,15 +89,14 @@ it('a member loses nothing with an intact or torn startup cache, and repairs a s
     if (isTorn) truncateSync(join(path, startupCacheName), 5_000_000);
     cluster.start('c');
     await expectWhole();
-    await waitFor('the verification', 60_000, async () =>
-      existsSync(join(path, startupCacheName)) ? undefined : true,
-    );
+    await until(async () =>
+      existsSync(join(path, startupCacheName)) ? undefined : true, 'the verification');
   }
   expect(logOf('c')).not.toContain(lostText);
   const damaged = await stop('c');
   await loseRecord(damaged);
   cluster.start('c');
-  await waitFor('another state', 60_000, async () => (existsSync(damaged) ? undefined : true));
+  await until(async () => (existsSync(damaged) ? undefined : true), 'another state');
   await expectWhole();
   expect(logOf('c')).toContain(lostText);
 });
@@ -104,7 +105,7 @@ it('a sole voter exits if its store lost a record, and repairs it from the start
   await startFilled(1);
   await loseRecord(await stop('a'));
   cluster.start('a');
-  await waitFor('the end of the member', 60_000, async () => (cluster.isRunning('a') ? undefined : true));
+  await until(async () => (cluster.isRunning('a') ? undefined : true), 'the end of the member');
   expect(cluster.logTail('a', 3)).toContain('has the hash');
   cluster.start('a');
   await expectWhole();
@@ -172,7 +173,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
   ];
   for (const [problem, corrupt] of failures) {
     await startAfter(deleteRecord, corrupt);
-    await waitFor('the end of the member', 60_000, async () => (cluster.isRunning('a') ? undefined : true));
+    await until(async () => (cluster.isRunning('a') ? undefined : true), 'the end of the member');
     expect(cluster.logTail('a', 3)).toMatch(new RegExp(`${problem}.*rollcall snapshot restore`));
     expect(existsSync(join(path, startupCacheName))).toBe(true);
     expect(readdirSync(join(data, 'state'))).toEqual(readdirSync(join(copy, 'state')));

@@ -9,13 +9,16 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { memberConfigOf } from '../../../src/server/config.ts';
-import { launcher, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-local-plaintext-'));
 const memberFile = (name: string): string => join(directory, 'tls/a', name);
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let operator: RollcallClient;
 let address: string;
 
@@ -23,13 +26,13 @@ beforeAll(async () => {
   const members = await planMembers(1, true);
   const { configurations, client } = await makeTls(join(directory, 'tls'), members);
   const rules = '  localPlaintext: false\n  anonymousClients: true\n';
-  const extraConfiguration = new Map([...configurations].map(([id, lines]) => [id, `${lines}${rules}`]));
-  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = new Map([...configurations].map(([id, lines]) => [id, `${lines}${rules}`]));
+  cluster = new Cluster({ directory, members, configuration });
   cluster.startAll();
   [address = ''] = cluster.clientAddresses;
   const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
   operator = new RollcallClient({ servers: address, tls, callTimeoutMs: 60_000 });
-  await waitFor('the feature level', 60_000, async () => (await operator.status()).featureLevel >= 7 || undefined);
+  await until(async () => (await operator.status()).featureLevel >= 7 || undefined, 'the feature level');
 });
 
 afterAll(async () => {

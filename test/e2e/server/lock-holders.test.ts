@@ -7,7 +7,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { killOnExit, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { killOnExit } from '../../kit/processes/launcher.ts';
 import { effort } from '../../kit/project/effort.ts';
 import { root } from '../../kit/project/project.ts';
 
@@ -32,7 +35,7 @@ const write = (fence) => fetch(process.env.RESOURCE + process.pid + '/' + fence)
 `;
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let resource: Server;
 const workers = new Set<ChildProcess>();
 /** What the resource has accepted, in order: each holder once. */
@@ -41,7 +44,7 @@ let refused = 0;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-lock-holders-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new Cluster({ directory, members: await planMembers(3) });
   cluster.startAll();
   resource = createServer((request, response) => {
     const [pid = 0, fence = 0] = (request.url ?? '').slice(1).split('/').map(Number);
@@ -76,7 +79,7 @@ function startWorker(): void {
 it(`a resource never accepts a stale fencing token across ${changes} changes of lock holder`, async () => {
   for (let i = 0; i < 3; i++) startWorker();
   for (let change = 0; change < changes; change++) {
-    const former = await waitFor('a holder', patienceMs, async () => accepted.at(-1));
+    const former = await until(async () => accepted.at(-1), 'a holder');
     const before = accepted.length;
     const holder = [...workers].find(({ pid }) => pid === former.pid);
     const leader = await cluster.leader(patienceMs);
@@ -86,7 +89,7 @@ it(`a resource never accepts a stale fencing token across ${changes} changes of 
     holder?.kill(isPause ? 'SIGSTOP' : 'SIGKILL');
     if (hasLeader && isPause) cluster.signal(leader, 'SIGSTOP');
     else if (hasLeader) await cluster.kill(leader, 'SIGKILL');
-    await waitFor('the next holder', patienceMs, async () => accepted[before]);
+    await until(async () => accepted[before], 'the next holder');
     if (isPause) holder?.kill('SIGCONT');
     else startWorker();
     if (hasLeader && isPause) cluster.signal(leader, 'SIGCONT');

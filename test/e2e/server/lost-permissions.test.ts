@@ -4,18 +4,19 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMember, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { tlsConfigurationOf } from '../../kit/processes/tls-cluster.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMember } from '../../kit/cluster/member-plan.ts';
+import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 it('permissions survive the loss of all data only with auth.enforce, and the operator is told so', async () => {
   const scratch = new Scratch();
   const folder = new ClusterFolder(scratch.file('cluster'), Date.now());
   await folder.addAuthorities();
   const member = await planMember('a');
-  const extraConfiguration = `${await tlsConfigurationOf(folder, member)}auth:\n  administrators: [cert:operator]\n`;
-  const cluster = new ProcessCluster({ directory: scratch.path, members: [member], extraConfiguration });
+  const configuration = `${await tlsConfigurationOf(folder, member)}auth:\n  administrators: [cert:operator]\n`;
+  const cluster = new Cluster({ directory: scratch.path, members: [member], configuration });
   const servers = cluster.clientAddresses.join(',');
   const filesOf = async (name: string) => {
     const at = await folder.addClient(name, []);

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { LoadClient } from '../../kit/load/load-client.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RegistryStore } from '../../kit/load/registry-store.ts';
 import { effort } from '../../kit/project/effort.ts';
 import { root } from '../../kit/project/project.ts';
@@ -29,7 +31,7 @@ const threads = [
 
 describe('member processes', () => {
   let directory: string;
-  let cluster: ProcessCluster;
+  let cluster: Cluster;
   let clients: LoadClient[];
   let breaches: string[];
 
@@ -45,8 +47,8 @@ describe('member processes', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  async function startCluster(count: number, extraConfiguration: string = ''): Promise<void> {
-    cluster = new ProcessCluster({ directory, members: await planMembers(count), extraConfiguration });
+  async function startCluster(count: number, configuration: string = ''): Promise<void> {
+    cluster = new Cluster({ directory, members: await planMembers(count), configuration });
     cluster.startAll();
     await cluster.leader(50_000);
   }
@@ -65,7 +67,7 @@ describe('member processes', () => {
     });
     clients.push(client);
     client.start();
-    await waitFor('acknowledged writes', 50_000, async () => (client.counts.acknowledged >= count ? true : undefined));
+    await until(async () => (client.counts.acknowledged >= count ? true : undefined), 'acknowledged writes');
     await client.pause();
     expect(breaches).toEqual([]);
     return client;
@@ -100,7 +102,7 @@ describe('member processes', () => {
   });
 
   it('exit on SIGTERM at any point during startup, and leave nothing running', async () => {
-    cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+    cluster = new Cluster({ directory, members: await planMembers(1) });
     const codes: (number | null)[] = [];
     for (const delayMs of [150, 250, 350, 450, 600, 900]) {
       cluster.start('a');

@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { detailsOf, failureOf } from '../../kit/doubles/grpc-harness.ts';
@@ -13,14 +15,14 @@ import { despiteElections, instanceOf, RegistryCaller } from './registry-caller.
 const stale = rollcall.v1.Consistency.CONSISTENCY_STALE;
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let caller: RegistryCaller;
 let left: string;
 let leaseId: number;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-no-quorum-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new Cluster({ directory, members: await planMembers(3) });
   cluster.startAll();
   const leader = await cluster.leader(50_000);
   const plan = must(
@@ -34,10 +36,10 @@ beforeAll(async () => {
   );
   leaseId = response.leaseId;
   await Promise.all(cluster.members.filter(({ id }) => id !== left).map(({ id }) => cluster.kill(id, 'SIGKILL')));
-  await waitFor('a member that knows no leader', 50_000, async () => {
+  await until(async () => {
     const status = await cluster.statusOf(left);
     return status?.leaderId === '' ? true : undefined;
-  });
+  }, 'a member that knows no leader');
 });
 
 afterAll(async () => {
@@ -97,12 +99,12 @@ describe('a member without a quorum', () => {
     const notServing = Buffer.from([0x08, 2]);
     expect(await caller.raw.unary('/grpc.health.v1.Health/Check', Buffer.alloc(0))).toEqual(notServing);
     const away = cluster.members.flatMap(({ id }) => (id === left ? [] : [id])).join(' ');
-    await waitFor('a line in its log', 50_000, () => {
+    await until(() => {
       const log = readFileSync(cluster.logFileOf(left), 'utf8');
       const isTold =
         log.includes('"msg":"does not serve: no leader is known') && log.includes(`"unreachable":"${away}"`);
       return Promise.resolve(isTold ? true : undefined);
-    });
+    }, 'a line in its log');
     const status = must(await cluster.statusOf(left, 10_000), 'status');
     expect(status.members.map(({ reachable }) => reachable).filter(Boolean)).toEqual([true]);
   });
@@ -116,9 +118,8 @@ describe('a member without a quorum', () => {
     );
     cluster.start(back.id);
     await cluster.leader(50_000);
-    const found = await waitFor('a linearizable answer', 50_000, () =>
-      caller.discover({ service: 'left' }).catch(() => undefined),
-    );
+    const found = await until(() =>
+      caller.discover({ service: 'left' }).catch(() => undefined), 'a linearizable answer');
     expect(found.instances.map(({ spec }) => spec?.id)).toEqual(['before']);
     await despiteElections(() => caller.register({ instance, persistent: true, requestId: 'new' }));
     expect(await reader.sent(1, 2)).toEqual(['snapshot +before', 'delta +new']);

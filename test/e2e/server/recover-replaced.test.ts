@@ -4,15 +4,17 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync } from '
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { type ClientEnvironment, makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
+import { type ClientEnvironment, makeTls } from '../../kit/cluster/tls-files.ts';
 import { readText } from '../../kit/project/project.ts';
 import type { Ended } from './cluster-users.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-replaced-'));
 const ids = ['a', 'b', 'c', 'd'];
 const slowly = { timeout: 90_000, interval: 250 };
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let credentials: ClientEnvironment;
 
 const addressOf = (id: string): string => cluster.clientAddresses[ids.indexOf(id)] ?? '';
@@ -77,7 +79,7 @@ beforeAll(async () => {
   const members = await planMembers(4);
   const { client, configurations } = await makeTls(join(directory, 'tls'), members);
   credentials = client;
-  cluster = new ProcessCluster({ directory, members: members.slice(0, 3), extraConfiguration: configurations });
+  cluster = new Cluster({ directory, members: members.slice(0, 3), configuration: configurations });
   cluster.startAll();
   await cluster.leader(90_000);
   for (const member of members.slice(3)) cluster.join(member, ['--learner']);

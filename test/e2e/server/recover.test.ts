@@ -4,11 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readText } from '../../kit/project/project.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { ClusterUsers, type Ended, rollcall } from './cluster-users.ts';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let users: ClusterUsers | undefined;
 
 /** Runs a command from the manual, with extra arguments. */
@@ -23,7 +25,7 @@ const formerFoldersOf = (memberId: string): readonly string[] =>
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-recover-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new Cluster({ directory, members: await planMembers(3) });
   cluster.startAll();
   await cluster.leader(60_000);
   users = await ClusterUsers.of(cluster, 20);
@@ -67,7 +69,7 @@ it('a cluster without a majority is recovered from one member, and its clients c
   rmSync(cluster.dataDirectoryOf('b'), { recursive: true });
   cpSync(aside, cluster.dataDirectoryOf('b'), { recursive: true });
   cluster.start('b');
-  await waitFor('the former member to end', 60_000, () => Promise.resolve(!cluster.isRunning('b') || undefined));
+  await until(() => Promise.resolve(!cluster.isRunning('b') || undefined), 'the former member to end');
   expect(cluster.logTail('b')).toContain('was replaced by');
   await users?.register('last');
 });
@@ -83,7 +85,7 @@ it('a backup taken under load is restored as a new cluster, and existing clients
       written += 1;
     }
   })();
-  await waitFor('some load', 60_000, () => Promise.resolve(written > 10 || undefined));
+  await until(() => Promise.resolve(written > 10 || undefined), 'some load');
   const acknowledged = written;
   const saved = await rollcall(
     directory,

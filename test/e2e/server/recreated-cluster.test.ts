@@ -4,7 +4,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Watch } from '../../../src/client/watch/watch.ts';
 import { root } from '../../kit/project/project.ts';
@@ -52,7 +54,7 @@ async function kept(servers: readonly string[], id: string) {
 
 it('notifies watches, sessions and leases when their cluster is recreated at the same addresses', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-anew-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+  const cluster = new Cluster({ directory, members: await planMembers(1) });
   const client = new RollcallClient({ servers: cluster.clientAddresses });
   const clients = [client];
   const commands: ChildProcess[] = [];
@@ -75,10 +77,10 @@ it('notifies watches, sessions and leases when their cluster is recreated at the
     const instance = ['--id', 'run-1', '--endpoint', 'main=http://127.0.0.1:80', '--no-wait'];
     const serving = running(cluster.clientAddresses, 'run', 'run', ...instance, '--', 'sleep', '120');
     commands.push(watching.child, serving.child);
-    await waitFor('the commands to be at work', 60_000, async () => {
+    await until(async () => {
       const isThere = serving.said.includes('registered run/run-1') && watching.said.includes('3 instances there');
       return isThere || undefined;
-    });
+    }, 'the commands to be at work');
     const { leaseId } = await client.grantLease({ ttlMs: 30_000 });
     const lost = new Promise<number>((onLost) => void client.keepAlive({ leaseIds: [leaseId], onLost }));
     await Promise.all(cluster.members.map(({ id }) => cluster.kill(id, 'SIGTERM')));
@@ -95,14 +97,14 @@ it('notifies watches, sessions and leases when their cluster is recreated at the
       const { instances } = await client.discover({ service: 'kept' });
       return instances.map(({ id }) => id).join(' ');
     };
-    await waitFor('both to be registered again', 60_000, async () => (await present()) === 'one two' || undefined);
+    await until(async () => (await present()) === 'one two' || undefined, 'both to be registered again');
     await processes[0].session.close();
     expect(await present()).toBe('two');
 
-    await waitFor('the commands to say so', 60_000, async () => {
+    await until(async () => {
       const isTold = serving.said.includes('registered run/run-1 again') && watching.said.includes('a new cluster');
       return isTold || undefined;
-    });
+    }, 'the commands to say so');
 
     const resumed = client.watch({ service: 'web', since: revision, clusterId });
     expect(await readUntil(resumed, 'new-4')).toEqual(['reset']);

@@ -1,7 +1,7 @@
 // Calls one member over its real port and decodes the responses, without the client library.
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { Client, credentials } from '@grpc/grpc-js';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
 import { detailsOf, drainedStream, RawClient } from '../../kit/doubles/grpc-harness.ts';
@@ -141,11 +141,7 @@ export class WatchReader {
 
   /** Resolves once the watch was sent that many responses. */
   async sent(watchId: number, count: number): Promise<string[]> {
-    await waitFor(
-      `response ${count} of watch ${watchId}; there are: ${this.lines(watchId).join(', ')}`,
-      50_000,
-      async () => (this.of(watchId).length >= count ? true : undefined),
-    );
+    await until(async () => (this.of(watchId).length >= count ? true : undefined), `response ${count} of watch ${watchId}; there are: ${this.lines(watchId).join(', ')}`, 50_000);
     return this.lines(watchId);
   }
 
@@ -178,12 +174,11 @@ export async function reasonOf(call: Promise<unknown>): Promise<string> {
 
 /** Retries an idempotent call that fails because of an election. Other errors are thrown. */
 export function despiteElections<T>(call: () => Promise<T>): Promise<T> {
-  return waitFor('a call that a leader confirms', 50_000, () =>
+  return until(() =>
     call().catch((error: unknown) => {
       if (leaderLost.includes(detailsOf(error as ServiceError).errorInfo?.reason ?? '')) return undefined;
       throw error;
-    }),
-  );
+    }), 'a call that a leader confirms', 50_000);
 }
 
 export function instanceOf(

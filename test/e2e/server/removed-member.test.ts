@@ -2,7 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { planMembers, ProcessCluster, slowElections, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
@@ -10,7 +13,7 @@ const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port:
 it('sends its sessions to other members as soon as it is removed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-removed-'));
   // A removed member stays for an election timeout: long enough here to see that nobody waits for its end.
-  const cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration: slowElections });
+  const cluster = new Cluster({ directory, members: await planMembers(3), configuration: slowElections });
   let client: RollcallClient | undefined;
   try {
     cluster.startAll();
@@ -28,11 +31,11 @@ it('sends its sessions to other members as soon as it is removed', async () => {
     }
     expect(await streams()).toBeGreaterThan(0);
     await client.cluster.removeMember({ memberId: gone });
-    await waitFor('no session on the removed member', 50_000, async () => {
+    await until(async () => {
       const left = await streams();
       expect(cluster.isRunning(gone)).toBe(true);
       return left === 0 ? true : undefined;
-    });
+    }, 'no session on the removed member');
   } finally {
     client?.close();
     await cluster.stop();

@@ -6,15 +6,17 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { must } from '../../../src/base/assert.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const startMsMax = 60_000;
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-restarted-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new Cluster({ directory, members: await planMembers(3) });
   cluster.startAll();
   await cluster.leader(startMsMax);
 }, startMsMax);
@@ -35,9 +37,9 @@ it('config writes and drains never fail permanently on a starting member or a ne
       await client.drain('web', { selector: { version: `${i % 9}` } });
     };
     await change(0);
-    await waitFor('the level', startMsMax, async () => {
+    await until(async () => {
       return (await client.status()).featureLevel === supportedLevels.max || undefined;
-    });
+    }, 'the level');
     await cluster.kill(id, 'SIGKILL');
     cluster.start(id);
     for (let i = 1; i < 20; i++) await change(i);

@@ -4,15 +4,17 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster, slowElections } from '../../kit/processes/process-cluster.ts';
-import { tlsConfigurationOf } from '../../kit/processes/tls-cluster.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 const directory = scratch.file('cluster');
 const folder = new ClusterFolder(directory, Date.now());
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let follower: string;
 
 const filesIn = (at: string) => ({
@@ -49,13 +51,13 @@ beforeAll(async () => {
   await folder.addAuthorities();
   await folder.addClient('operator', []);
   const members = await planMembers(3);
-  const extraConfiguration = new Map<string, string>();
+  const configuration = new Map<string, string>();
   for (const member of members) {
     const tls = await tlsConfigurationOf(folder, member);
     const audit = `audit:\n  file: ${member.client}.jsonl\n`;
-    extraConfiguration.set(member.id, `${tls}${slowElections}${audit}auth:\n  administrators: [cert:operator]\n`);
+    configuration.set(member.id, `${tls}${slowElections}${audit}auth:\n  administrators: [cert:operator]\n`);
   }
-  cluster = new ProcessCluster({ directory: scratch.path, members, extraConfiguration });
+  cluster = new Cluster({ directory: scratch.path, members, configuration });
   cluster.startAll();
   const leader = await cluster.leader(60_000);
   follower = `127.0.0.1:${members.find(({ id }) => id !== leader)?.client}`;

@@ -3,7 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 
@@ -26,7 +28,7 @@ const startMsMax = 60_000;
 
 let directory: string;
 let older: readonly string[];
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let client: RollcallClient;
 
 beforeAll(async () => {
@@ -34,7 +36,7 @@ beforeAll(async () => {
   const table = join(directory, 'older.cjs');
   writeFileSync(table, olderTable);
   older = ['--require', table];
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new Cluster({ directory, members: await planMembers(3) });
   for (const { id } of cluster.members) cluster.start(id, [], older);
   client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: startMsMax });
   await cluster.leader(startMsMax);
@@ -89,7 +91,7 @@ describe('a rolling upgrade of real members', () => {
         expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevelMax: level });
       }
       const risen = `a:${level} b:${level} c:${level}`;
-      await waitFor('the level to rise', startMsMax, async () => ((await levels()) === risen ? true : undefined));
+      await until(async () => ((await levels()) === risen ? true : undefined), 'the level to rise');
       done = true;
       await registerNewName();
       const { written, failures } = await work;
@@ -108,7 +110,7 @@ describe('a rolling upgrade of real members', () => {
       const id = member?.id ?? '';
       await cluster.kill(id, 'SIGTERM');
       cluster.start(id, [], older);
-      await waitFor('the older version to end', startMsMax, async () => (cluster.isRunning(id) ? undefined : true));
+      await until(async () => (cluster.isRunning(id) ? undefined : true), 'the older version to end');
       expect(cluster.logTail(id, 3)).toContain(
         `the cluster writes feature level ${level}, this version supports level 1 alone: ` +
           'start a newer version, that of the other members',

@@ -6,8 +6,10 @@ import { afterAll, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { blocksOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { planMembers, ProcessCluster, sleep, waitFor } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-rotation-'));
@@ -41,12 +43,12 @@ function copyToMachines(files: readonly string[]): void {
 
 type Files = Readonly<Record<'ca' | 'certificate' | 'key', string>>;
 
-async function startCluster(): Promise<{ readonly cluster: ProcessCluster; readonly tls: Files }> {
+async function startCluster(): Promise<{ readonly cluster: Cluster; readonly tls: Files }> {
   const members = await planMembers(3);
   const { configurations, client } = await makeTls(folder, members);
   cpSync(folder, machines, { recursive: true });
-  const extraConfiguration = new Map([...configurations].map(([id, text]) => [id, onMachine(text)]));
-  const cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = new Map([...configurations].map(([id, text]) => [id, onMachine(text)]));
+  const cluster = new Cluster({ directory, members, configuration });
   cleanups.push(() => cluster.stop());
   cluster.startAll();
   await cluster.leader(60_000);
@@ -123,9 +125,8 @@ it('CAs are rotated under load without failed calls or data loss, and the old on
     await runCommand([...command.split(' ').slice(1), '--directory', folder], 60_000);
     const before = renewals();
     copyToMachines(files);
-    await waitFor('all members to use the new files', 60_000, async () =>
-      renewals().every((count, i) => count > (before[i] ?? 0)) ? true : undefined,
-    );
+    await until(async () =>
+      renewals().every((count, i) => count > (before[i] ?? 0)) ? true : undefined, 'all members to use the new files');
   }
   await expect(late.discover({ service: 'held' })).rejects.toThrow('is not accepted');
   await cluster.whole(60_000);

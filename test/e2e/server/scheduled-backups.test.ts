@@ -22,7 +22,9 @@ import type { LogLine } from '../../../src/server/replica-log.ts';
 import { ScheduledBackups } from '../../../src/server/scheduled-backups.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { readText } from '../../kit/project/project.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
@@ -236,15 +238,15 @@ describe('the schedule', () => {
 
 it('a member writes a backup as configured, and no early one after a restart', async () => {
   const [member] = await planMembers(1);
-  const extraConfiguration = 'backup:\n  directory: kept/backups\n  every: 1h\n';
-  const cluster = new ProcessCluster({ directory: root, members: [must(member, 'member')], extraConfiguration });
+  const configuration = 'backup:\n  directory: kept/backups\n  every: 1h\n';
+  const cluster = new Cluster({ directory: root, members: [must(member, 'member')], configuration });
   /** The time of the last backup, and the backup interval. */
   const lastBackup = () =>
-    waitFor('a backup', 30_000, async () => {
+    until(async () => {
       const page = await (await fetch(`http://127.0.0.1:${must(member, 'member').http}/metrics`)).text();
       const values = [...page.matchAll(/^rollcall_backup_\w+ (.+)$/gm)].map(([, value]) => Number(value));
       return values.includes(0) ? undefined : values;
-    });
+    }, 'a backup');
   try {
     cluster.start('a');
     await cluster.leader(30_000);

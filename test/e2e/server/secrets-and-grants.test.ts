@@ -2,24 +2,22 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let client: RollcallClient;
 
 beforeAll(async () => {
-  const extraConfiguration = `auth: { administrators: [anonymous] }\naudit: { file: ${scratch.file('audit.jsonl')} }\n`;
-  cluster = new ProcessCluster({ directory: scratch.path, members: await planMembers(1, true), extraConfiguration });
+  const configuration = `auth: { administrators: [anonymous] }\naudit: { file: ${scratch.file('audit.jsonl')} }\n`;
+  cluster = new Cluster({ directory: scratch.path, members: await planMembers(1, true), configuration });
   cluster.startAll();
   client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
-  await waitFor(
-    'the feature level',
-    60_000,
-    async () => (await cluster.statusOf('a'))?.featureLevel === supportedLevels.max || undefined,
-  );
+  await until(async () => (await cluster.statusOf('a'))?.featureLevel === supportedLevels.max || undefined, 'the feature level');
 });
 
 afterAll(async () => {

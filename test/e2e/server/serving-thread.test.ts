@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const mib = 1024 * 1024;
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
@@ -12,11 +13,11 @@ const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port:
 const budget = (size: string): string => `limits:\n  memoryBytes: ${size}\nchecks:\n  networks: [127.0.0.0/8]`;
 
 /** Plans the members a, b and so on, each with these lines of configuration. */
-async function newCluster(configurations: readonly string[]): Promise<ProcessCluster> {
+async function newCluster(configurations: readonly string[]): Promise<Cluster> {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-serving-thread-'));
   const members = await planMembers(configurations.length);
-  const extraConfiguration = new Map(members.map(({ id }, i) => [id, configurations[i] ?? '']));
-  const cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = new Map(members.map(({ id }, i) => [id, configurations[i] ?? '']));
+  const cluster = new Cluster({ directory, members, configuration });
   onTestFinished(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });

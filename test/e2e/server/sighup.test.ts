@@ -1,13 +1,16 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { killOnExit, launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { killOnExit, launcher } from '../../kit/processes/launcher.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-async function planned(): Promise<{ readonly scratch: Scratch; readonly cluster: ProcessCluster }> {
+async function planned(): Promise<{ readonly scratch: Scratch; readonly cluster: Cluster }> {
   const scratch = new Scratch();
-  const cluster = new ProcessCluster({ directory: scratch.path, members: await planMembers(1) });
+  const cluster = new Cluster({ directory: scratch.path, members: await planMembers(1) });
   onTestFinished(async () => {
     await cluster.stop();
     scratch.remove();

@@ -3,11 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let client: RollcallClient;
 afterEach(async () => {
   client.close();
@@ -20,7 +22,7 @@ const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port:
 describe('SIGTERM', () => {
   it('lets clients fail over, loses no write, and exits with 0', async () => {
     directory = mkdtempSync(join(tmpdir(), 'rollcall-sigterm-'));
-    cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+    cluster = new Cluster({ directory, members: await planMembers(3) });
     cluster.startAll();
     const leader = await cluster.leader(50_000);
     // Stopping the leader is the hardest case, so the client connects to it first.
@@ -46,15 +48,14 @@ describe('SIGTERM', () => {
     const lanes = Promise.all(['a', 'b', 'c', 'd'].map((name) => lane(name)));
     // A failure surfaces where the promise is awaited.
     lanes.catch(() => {});
-    await waitFor('fifty writes', 50_000, async () => (acknowledged.length >= 50 ? true : undefined));
+    await until(async () => (acknowledged.length >= 50 ? true : undefined), 'fifty writes');
     expect(await cluster.kill(leader, 'SIGTERM')).toBe(0);
     const then = acknowledged.length;
-    await waitFor('writes after the stop', 50_000, async () => (acknowledged.length >= then + 20 ? true : undefined));
+    await until(async () => (acknowledged.length >= then + 20 ? true : undefined), 'writes after the stop');
     stopping = true;
     await lanes;
-    await waitFor('the watch to hold them all', 50_000, async () =>
-      acknowledged.every((id) => watch.instances.has(`s/${id}`)) ? true : undefined,
-    );
+    await until(async () =>
+      acknowledged.every((id) => watch.instances.has(`s/${id}`)) ? true : undefined, 'the watch to hold them all');
     // The watch resumed without a new snapshot.
     expect(kinds.filter((kind) => kind === 'snapshot' || kind === 'reset')).toEqual(['snapshot']);
     const found = await client.discover({ namespace: 'stop', service: 's' });

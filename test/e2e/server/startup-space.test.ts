@@ -8,7 +8,10 @@ import { must } from '../../../src/base/assert.ts';
 import { writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { awaitStartupSpace } from '../../../src/server/startup-space.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
-import { killOnExit, launcher, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { killOnExit, launcher } from '../../kit/processes/launcher.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 
@@ -84,7 +87,7 @@ it('keeps a member alive until there is disk space', async (context) => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-start-room-'));
   const members = await planMembers(1);
   const { id, http } = must(members[0], 'plan');
-  const cluster = new ProcessCluster({ directory, members });
+  const cluster = new Cluster({ directory, members });
   const [room, data] = [join(directory, 'room'), cluster.dataDirectoryOf(id)];
   mkdirSync(data);
   const serve = [process.execPath, launcher, 'serve', '--config', join(directory, `${id}.yaml`)];
@@ -95,21 +98,20 @@ it('keeps a member alive until there is disk space', async (context) => {
     return response && [response.status, await response.text()];
   };
   try {
-    const [status, body] = await waitFor('an answer', 50_000, () => ask('/healthz'));
+    const [status, body] = await until(() => ask('/healthz'), 'an answer');
     const message = `waits for room on the disk of ${data}: free space there, or enlarge it`;
     expect([status, JSON.parse(body)]).toMatchObject([503, { reason: 'starting', message, member: id }]);
     expect((await ask('/livez'))?.[0]).toBe(200);
     expect((await ask('/readyz'))?.[0]).toBe(503);
     expect((await ask('/metrics'))?.[1]).toMatch(/^rollcall_disk_free_bytes 0$/m);
     writeFileSync(room, '');
-    await waitFor('a member that serves', 50_000, async () =>
-      (await ask('/healthz'))?.[0] === 200 ? true : undefined,
-    );
+    await until(async () =>
+      (await ask('/healthz'))?.[0] === 200 ? true : undefined, 'a member that serves');
   } finally {
     // Also ends the script that waits for this file.
     writeFileSync(room, '');
     child.kill('SIGTERM');
-    await waitFor('the end of the member', 20_000, async () => (child.exitCode === null ? undefined : true));
+    await until(async () => (child.exitCode === null ? undefined : true), 'the end of the member');
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });
   }

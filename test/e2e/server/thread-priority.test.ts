@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import { consensusNice, priorityText } from '../../../src/server/thread-priority.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 /** Nice value of a thread, by the system. */
 const niceOf = (thread: string): number =>
@@ -37,7 +38,7 @@ describe.runIf(process.platform === 'linux')('the priority of the consensus thre
 
   it('is logged as the operating system reports it', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'rollcall-priority-'));
-    const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+    const cluster = new Cluster({ directory, members: await planMembers(1) });
     try {
       cluster.start('a');
       await cluster.leader(50_000);

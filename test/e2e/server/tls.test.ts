@@ -9,9 +9,11 @@ import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import type { PlannedMember } from '../../../src/cli/serve/member-template.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientTls } from '../../../src/client/connection/client-tls.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
-import { type MemberPlan, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { tlsConfigurationOf } from '../../kit/processes/tls-cluster.ts';
+import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { type MemberPlan, planMembers } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
 
 const lifetime = { persistent: true } as const;
 const instance = (id: string) => ({
@@ -23,7 +25,7 @@ const instance = (id: string) => ({
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-'));
 const folder = new ClusterFolder(join(directory, 'cluster'), Date.now());
 let members: readonly MemberPlan[];
-let cluster: ProcessCluster;
+let cluster: Cluster;
 
 const filesOf = (name: string): ClientTls => {
   const at = join(directory, 'cluster/clients', name);
@@ -50,7 +52,7 @@ beforeAll(async () => {
   }
   await folder.addClient('operator', []);
   members = plans.map((plan) => ({ ...plan, configuration: join(directory, 'cluster', plan.id, 'member.yaml') }));
-  cluster = new ProcessCluster({ directory, members });
+  cluster = new Cluster({ directory, members });
   cluster.startAll();
   await cluster.leader(60_000);
 });
@@ -70,7 +72,7 @@ describe('a cluster with TLS', () => {
     const { ca } = filesOf('operator');
     const anonymous = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca: ca ?? '' } });
     expect(await reasonOf(anonymous.discover({ service: 'web' }))).toContain('needs a client certificate');
-    await waitFor('the feature level', 30_000, async () => (await own.status()).featureLevel >= 5 || undefined);
+    await until(async () => (await own.status()).featureLevel >= 5 || undefined, 'the feature level');
     const { token } = await own.access.createToken({ name: 'ci' });
     const named = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca: ca ?? '' }, token });
     // A follower may not have applied the token yet.
@@ -131,10 +133,10 @@ describe('a cluster with TLS', () => {
       for (; !isOver; calls++) await client.register({ instance: instance(`b-${calls % 10}`), lifetime });
     })();
     await folder.renew();
-    await waitFor('renewed certificates', 60_000, async () => {
+    await until(async () => {
       const texts = members.map(({ id }) => readFileSync(cluster.logFileOf(id), 'utf8'));
       return texts.every((text) => text.includes('uses renewed certificates')) || undefined;
-    });
+    }, 'renewed certificates');
     // It connects with its new certificate, and the others trust it.
     const [first = { id: '' }] = members;
     await cluster.kill(first.id, 'SIGTERM');
@@ -156,10 +158,10 @@ describe('a cluster with TLS', () => {
     const own = new RollcallClient({ servers, tls: filesOf('operator') });
     await own.cluster.removeMember({ memberId: gone.id });
     // A member that did not take part in the decision hears of it a moment later.
-    const rejection = await waitFor('a refusal', 30_000, async () => {
+    const rejection = await until(async () => {
       const reason = await reasonOf(client.access.whoAmI());
       return reason === 'no refusal' ? undefined : reason;
-    });
+    }, 'a refusal');
     expect(rejection).toContain(`belongs to member ${gone.id}, which was removed from the cluster`);
     for (const each of [client, own]) each.close();
   });
@@ -168,7 +170,7 @@ describe('a cluster with TLS', () => {
 it('a cluster migrates from plaintext to TLS and access control without a failed call', async () => {
   const moving = join(directory, 'moving');
   const plans = await planMembers(3);
-  const plain = new ProcessCluster({ directory: moving, members: plans });
+  const plain = new Cluster({ directory: moving, members: plans });
   plain.startAll();
   await plain.leader(60_000);
   const client = new RollcallClient({ servers: plain.clientAddresses });
@@ -201,7 +203,7 @@ it('a cluster migrates from plaintext to TLS and access control without a failed
   for (const enforcement of ['trial', 'on'] as const) {
     const before = calls;
     await admin.access.enforce(enforcement);
-    await waitFor('further calls', 60_000, async () => calls > before + 10 || undefined);
+    await until(async () => calls > before + 10 || undefined, 'further calls');
   }
   expect(await reasonOf(client.listNamespaces())).toBe('no refusal');
   expect(await reasonOf(client.discover({ service: 'db' }))).toContain('a credential is required to read');

@@ -7,9 +7,10 @@ import { failureSummary } from '../../../src/cli/output/retry-text.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
-import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, startCli } from '../../kit/support/cli/run-cli.ts';
+import { cli, startCli } from '../../kit/fixtures/run-cli.ts';
 
 const members: FakeMember[] = [];
 

@@ -3,7 +3,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, slowElections, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { WatchReader } from '../server/registry-caller.ts';
@@ -16,7 +19,7 @@ const ids = ['a', 'b', 'c'] as const;
 const canary = 'canary-7f3a';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let callers: Map<string, RegistryCaller> | undefined;
 let readers: WatchReader[] | undefined;
 let leader: string;
@@ -25,8 +28,8 @@ let takeover: Awaited<ReturnType<typeof takeOver>>;
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-end-to-end-'));
   // Log as much as possible: at 1 ms, every call and flush counts as slow.
-  const extraConfiguration = `${slowElections}log:\n  level: debug\n  slowMs: 1\n`;
-  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
+  const configuration = `${slowElections}log:\n  level: debug\n  slowMs: 1\n`;
+  cluster = new Cluster({ directory, members: await planMembers(3), configuration });
   cluster.startAll();
   leader = await cluster.leader(50_000);
   callers = new Map(cluster.members.map(({ id, client }) => [id, new RegistryCaller(`127.0.0.1:${client}`)]));
@@ -187,7 +190,7 @@ describe.each(ids)('member %s', (id) => {
     reader.stop(4);
     reader.stop(2);
     expect((await reader.sent(2, 3)).at(-1)).toBe('ended');
-    await waitFor('the end of watch 4', 50_000, async () => (reader.lines(4).at(-1) === 'ended' ? true : undefined));
+    await until(async () => (reader.lines(4).at(-1) === 'ended' ? true : undefined), 'the end of watch 4');
     await other(id).register({ instance: spec(one, 'k'), persistent: true });
     expect((await reader.sent(1, 3)).at(-1)).toBe('delta +k');
     for (const watchId of [1, 2, 4]) expect(reader.breaks(watchId)).toEqual([]);
@@ -197,7 +200,7 @@ describe.each(ids)('member %s', (id) => {
     await other(id).deregister({ key: { service: one, id: 'k' } });
     expect(await plain.sent(1, 2)).toEqual(['snapshot +k', 'delta -k DEREGISTERED']);
     const once = watchAt(id).create({ watchId: 1, service: two, once: true }).halfClose();
-    await waitFor('the end of the stream', 50_000, async () => once.code);
+    await until(async () => once.code, 'the end of the stream');
     expect([once.code, once.lines(1)]).toEqual([0, ['snapshot +j', 'ended']]);
   });
 
@@ -212,7 +215,7 @@ describe.each(ids)('member %s', (id) => {
     await at(id).deregister({ key: { service: name, id: 'i' } });
     const reader = other(id).watch().create({ watchId: 1, service: name, resumeRevision });
     must(readers, 'readers of this file').push(reader);
-    await waitFor('what was missed', 50_000, async () => (reader.lines(1).join(' ').includes('-i') ? true : undefined));
+    await until(async () => (reader.lines(1).join(' ').includes('-i') ? true : undefined), 'what was missed');
     const lines = reader.lines(1).join(' ').replaceAll('delta ', '');
     expect(lines).toBe('+j -i DEREGISTERED');
     expect([reader.of(1)[0]?.fromRevision, reader.breaks(1)]).toEqual([resumeRevision, []]);
@@ -293,9 +296,8 @@ describe('across members', () => {
   it('an instance that was taken over survives the expiry of its old lease', async () => {
     const { reader, taken } = takeover;
     expect(taken.replaced).toBe(true);
-    await waitFor('the end of the old lease', 50_000, async () =>
-      reader.lines(1).some((line) => line.includes('-stays-behind LEASE_EXPIRED')) ? true : undefined,
-    );
+    await until(async () =>
+      reader.lines(1).some((line) => line.includes('-stays-behind LEASE_EXPIRED')) ? true : undefined, 'the end of the old lease');
     for (const id of ids) expect(await found(at(id), 'taken')).toEqual(['moved']);
     expect(reader.lines(1).some((line) => line.includes('-moved'))).toBe(false);
     // It also survives revocation. A lease created with an instance ends with that instance.

@@ -13,7 +13,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { register } from '../../../src/client/grpc.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 
 const exporter = new InMemorySpanExporter();
 const heard: IncomingHttpHeaders[] = [];

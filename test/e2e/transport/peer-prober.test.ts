@@ -9,7 +9,7 @@ import { transportDefaults } from '../../../src/core/transport/transport-limits.
 import { PeerProber } from '../../../src/core/transport/peer-prober.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 const clock = new SystemClock();
 const rig = grpcRig();

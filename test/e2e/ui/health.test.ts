@@ -6,12 +6,14 @@ import type { Browser, Page, Route } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ProblemsJson } from '../../../src/ui/data/problems.ts';
-import { planMembers, ProcessCluster, slowElections } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
 import { act, hasBrowser, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
 import { listOf, problemOf } from '../../kit/support/ui/problem-list.ts';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let client: RollcallClient;
 let browser: Browser;
 let page: Page;
@@ -41,10 +43,10 @@ beforeAll(async () => {
   writeFileSync(join(directory, 'backups-c'), '');
   const members = await planMembers(3, true);
   const shared = `${slowElections}auth: {administrators: [anonymous]}\n`;
-  const extraConfiguration = new Map(
+  const configuration = new Map(
     members.map(({ id }) => [id, `${shared}backup: {directory: ${join(directory, `backups-${id}`)}}\n`]),
   );
-  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  cluster = new Cluster({ directory, members, configuration });
   cluster.startAll();
   await cluster.whole(60_000);
   url = `http://127.0.0.1:${members[0]?.web}`;

@@ -10,7 +10,9 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster, slowElections } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
 import { startPlace } from '../../kit/support/remote/places.ts';
 import { act, hasBrowser, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
 
@@ -19,7 +21,7 @@ const hostile = "<img>'`";
 const script = '<script>document.title = "owned"</script>';
 
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let browser: Browser;
 let page: Page;
 
@@ -57,8 +59,8 @@ beforeAll(async () => {
   const members = await planMembers(3, true);
   // The first member trusts everybody, so that permissions can be granted.
   const trusting = 'auth: {administrators: [anonymous]}\n';
-  const extraConfiguration = new Map(members.map(({ id }, i) => [id, slowElections + (i === 0 ? trusting : '')]));
-  cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = new Map(members.map(({ id }, i) => [id, slowElections + (i === 0 ? trusting : '')]));
+  cluster = new Cluster({ directory, members, configuration });
   cluster.startAll();
   await cluster.whole(60_000);
   for (const id of ['web-1', 'web-2', 'web-3']) await register('web', id, { version: '1.4.0' });

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ConfigChange } from '../../../src/client/config/config-types.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 
 let registry: TestRegistry;
@@ -11,7 +11,7 @@ let client: RollcallClient;
 beforeAll(async () => {
   registry = await startRegistry();
   client = new RollcallClient({ servers: registry.address });
-  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 7 || undefined);
+  await until(async () => (await client.status()).featureLevel >= 7 || undefined, 'the feature level', 30_000);
 });
 
 afterAll(async () => {

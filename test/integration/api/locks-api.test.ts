@@ -4,7 +4,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ListedLock } from '../../../src/client/locks/lock-types.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let registry: TestRegistry;
 let client: RollcallClient;
@@ -14,7 +14,7 @@ beforeAll(async () => {
   registry = await startRegistry();
   client = new RollcallClient({ servers: registry.address });
   other = new RollcallClient({ servers: registry.address });
-  await waitFor('the feature level', 30_000, async () => (await client.status()).featureLevel >= 7 || undefined);
+  await until(async () => (await client.status()).featureLevel >= 7 || undefined, 'the feature level', 30_000);
 });
 
 afterAll(async () => {
@@ -29,7 +29,7 @@ async function listed(name: string): Promise<ListedLock | undefined> {
 }
 
 const queueOf = (name: string, length: number): Promise<true> =>
-  waitFor(`${length} to wait`, 10_000, async () => (await listed(name))?.waiting === length || undefined);
+  until(async () => (await listed(name))?.waiting === length || undefined, `${length} to wait`, 10_000);
 
 /**
  * Counts a pause of the process as at most 100 ms, so that it cannot use up a short lease. `paceTime` would discard

@@ -7,7 +7,7 @@ import { clientUri } from '../../../src/domain/security/certificate-names.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { TlsAcceptor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 
 const nowMs = Date.now();
 const authority = await createCa('clients', nowMs);

@@ -11,7 +11,7 @@ import { needsUserInfo } from '../../../src/server/login/login-claims.ts';
 import { oidcSchema } from '../../../src/server/login/login-config.ts';
 import { OidcLogin } from '../../../src/server/login/oidc-login.ts';
 import { OidcProvider } from '../../../src/server/login/oidc-provider.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const { privateKey } = await generateKeyPair('RS256');
 const alice = { email: 'alice@example.com', email_verified: true, groups: ['ops'] };

@@ -13,8 +13,8 @@ import { objectText } from '../../../src/domain/applied.ts';
 import { relayIdentityKey, relayKey } from '../../../src/domain/security/relays.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { type CliResult, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { type CliResult, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 /** `team` may change neither roles nor rules for callers. */

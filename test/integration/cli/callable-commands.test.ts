@@ -1,8 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import type { Behaviour, FakeMember as Member } from '../../kit/doubles/fake-member.ts';
-import { FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
-import { cli, startCli } from '../../kit/support/cli/run-cli.ts';
+import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { cli, startCli } from '../../kit/fixtures/run-cli.ts';
 
 const members: Member[] = [];
 

@@ -7,7 +7,7 @@ import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { fromStatus } from '../../../src/client/convert.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { Captured, cli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Captured, cli, testIo } from '../../kit/fixtures/run-cli.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 import { runCli } from '../../../src/cli/program.ts';
 

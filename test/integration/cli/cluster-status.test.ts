@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 type Status = rollcall.v1.StatusResponse.$Properties;
 type Peer = rollcall.v1.MemberStatus.$Properties;

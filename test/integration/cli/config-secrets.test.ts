@@ -6,7 +6,7 @@ import type { CliContext } from '../../../src/cli/context.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { type CliResult, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { type CliResult, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const value = Buffer.from('imported');
 let registry: TestRegistry;

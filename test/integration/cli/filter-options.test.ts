@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { filterOf, parseCondition } from '../../../src/cli/registry/filter-options.ts';
 import { v1 } from '../../kit/doubles/fake-member.ts';
 import { FakeMember } from '../../kit/doubles/fake-member.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 describe('filters', () => {
   it.each([

@@ -7,8 +7,9 @@ import { RollcallError } from '../../../src/domain/errors.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { JoinRequester } from '../../../src/cli/serve/join-requester.ts';
 import type { FakeResponse, Behaviour } from '../../kit/doubles/fake-member.ts';
-import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 
 const members: FakeMember[] = [];

@@ -6,9 +6,10 @@ import { runCli } from '../../../src/cli/program.ts';
 import { peerStatus } from '../../kit/doubles/replica-double.ts';
 import type { ScriptedAdmin } from '../../kit/doubles/scripted-admin.ts';
 import { recordedMember } from '../../kit/doubles/scripted-admin.ts';
-import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { ClusterDouble } from '../../kit/support/cli/cluster-double.ts';
-import { Captured, cli, startCli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Captured, cli, startCli, testIo } from '../../kit/fixtures/run-cli.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 
 let double: ClusterDouble;

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runCli } from '../../../src/cli/program.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
-import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 
 let registry: TestRegistry;
 let client: RollcallClient;

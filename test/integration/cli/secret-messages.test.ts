@@ -10,8 +10,8 @@ import { parseKeys } from '../../../src/cli/config/key-file.ts';
 import { schemaFaults } from '../../../src/client/config/schema-check.ts';
 import { contextsIn } from '../../../src/sync/registries/kubeconfig.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cliWith } from '../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
 afterAll(() => scratch.remove());

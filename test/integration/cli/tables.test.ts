@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const header = { revision: 123_456, member: 'a' };
 const instances = ['up', 'draining'].map((status, i) => ({

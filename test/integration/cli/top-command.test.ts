@@ -6,8 +6,9 @@ import { runCli } from '../../../src/cli/program.ts';
 import { topStats, topLines, topRow } from '../../../src/cli/cluster/top-stats.ts';
 import { fromStatus } from '../../../src/client/convert.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
-import { Captured, cli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { Captured, cli, testIo } from '../../kit/fixtures/run-cli.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 

@@ -17,7 +17,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 let registry: TestRegistry;

@@ -5,7 +5,8 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import type { ClientError } from '../../../src/client/client-error.ts';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
-import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { failureOf } from '../../kit/support/client/failure.ts';
 
 const members: FakeMember[] = [];

@@ -4,7 +4,7 @@ import { transform } from 'esbuild';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let registry: TestRegistry;
 let client: RollcallClient;

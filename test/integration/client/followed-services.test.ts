@@ -6,7 +6,8 @@ import {
   type ServiceUpdate,
 } from '../../../src/client/grpc-js/followed-services.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
-import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 

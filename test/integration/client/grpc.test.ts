@@ -5,7 +5,8 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { register, type RegisterOptions } from '../../../src/client/grpc.ts';
-import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
 import { Greeter, GreeterClient, type Manners } from './greeters.ts';
 

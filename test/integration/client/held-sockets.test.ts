@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { HeldSockets, heldTarget } from '../../../src/client/connection/held-sockets.ts';
 import { Client, credentials } from '@grpc/grpc-js';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 it('gives each socket its own signal, aborted when the channel closes', () => {
   const sockets = new HeldSockets();

@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { register } from '../../../src/client/grpc.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { certificateOf, IdentityDirectory, idOf, nameOf, newRoot } from '../../kit/support/client/identities.ts';
 import { RuleMember, TestRelay } from '../../kit/support/client/ruled-service.ts';
 import { Greeter, GreeterClient } from './greeters.ts';

@@ -9,7 +9,7 @@ import type { ResolverOptions } from '../../../src/client/resolve/resolver-types
 import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { Greeter, GreeterClient } from './greeters.ts';
 
 let registry: TestRegistry;

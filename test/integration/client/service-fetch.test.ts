@@ -10,7 +10,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 const servers: Server[] = [];
 

@@ -4,7 +4,7 @@ import type { ServiceResolver } from '../../../src/client/resolve/service-resolv
 import { RollcallClient } from '../../../src/client/client.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import {
   clients,

@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
-import { Harness, until } from '../../kit/doubles/grpc-harness.ts';
+import { Harness } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let harness: Harness;
 let client: RollcallClient;

@@ -8,7 +8,8 @@ import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { checkTokenIsSafe } from '../../../src/client/connection/client-token.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
-import { type BareStatus, FakeMember, type Stream, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { type BareStatus, FakeMember, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const old = `rct_${'o'.repeat(43)}`;
 const fresh = 'eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJ3ZWIifQ.c2lnbmF0dXJl';

@@ -6,7 +6,8 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
-import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
 import { endAll, member, snapshot, steps, take } from '../../kit/support/client/watch-harness.ts';
 

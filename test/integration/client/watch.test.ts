@@ -2,7 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { WatchBatch } from '../../../src/client/types.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { until, v1 } from '../../kit/doubles/fake-member.ts';
+import { v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import type { Create, Response } from '../../kit/support/client/watch-harness.ts';
 import {
   client,

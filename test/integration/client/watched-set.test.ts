@@ -7,7 +7,8 @@ import type { Instance, SetChange, WatchBatch, WatchedSetOptions, WatchEvent } f
 import type { WatchedSet } from '../../../src/client/watch/watched-set.ts';
 import { applyToSet } from '../../../src/client/watch/watched-set.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
+import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 
 const K = v1.WatchBatchKind;

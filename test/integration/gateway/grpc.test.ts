@@ -11,7 +11,7 @@ import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 const closing: (() => void)[] = [];
 

@@ -19,7 +19,7 @@ import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';
 import type { CallReport } from '../../../src/gateway/telemetry/call-record.ts';
 import { GatewayServer } from '../../../src/gateway/listener/gateway-server.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';

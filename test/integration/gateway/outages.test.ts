@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { until } from '../../kit/doubles/fake-member.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { startGateway } from './whole-gateway.ts';
 
 let registry: TestRegistry;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 import { startGateway, type WholeGateway } from './whole-gateway.ts';
 

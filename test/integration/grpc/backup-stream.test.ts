@@ -3,7 +3,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
-import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';
+import { detailsOf, drainedStream, Harness } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const { BackupRequest, BackupResponse } = rollcall.v1;
 const partBytes = 256 * 1024;

@@ -4,7 +4,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { rawFrame, headerList, hello, sendRaw } from '../../kit/fuzz/raw-frames.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
-import { failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
+import { failureOf, Harness, registerBytes } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 
 let harness: Harness;

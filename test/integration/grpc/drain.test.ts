@@ -3,7 +3,8 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
-import { detailsOf, drainedStream, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
+import { detailsOf, drainedStream, failureOf, Harness, registerBytes } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 

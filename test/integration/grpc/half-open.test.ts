@@ -8,7 +8,8 @@ import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { serverOptions } from '../../../src/frontends/grpc/grpc-js-wire.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
-import { Harness, until } from '../../kit/doubles/grpc-harness.ts';
+import { Harness } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { framed, framesIn } from '../../kit/support/grpc/raw-http2.ts';
 
 const { v1 } = rollcall;

@@ -3,7 +3,8 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';
+import { detailsOf, drainedStream, Harness } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 
 const v1 = rollcall.v1;

@@ -6,7 +6,8 @@ import { RollcallError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { RawClient } from '../../kit/doubles/grpc-harness.ts';
-import { detailsOf, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
+import { detailsOf, failureOf, Harness, registerBytes } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 

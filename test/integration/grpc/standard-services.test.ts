@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { grpc as standard } from '../../../src/gen/rollcall.js';
 import { standardRequestBytesMax } from '../../../src/frontends/grpc/standard-requests.ts';
-import { detailsOf, drainedStream, failureOf, Harness, until } from '../../kit/doubles/grpc-harness.ts';
+import { detailsOf, drainedStream, failureOf, Harness } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let harness: Harness;
 afterEach(() => harness.stop());

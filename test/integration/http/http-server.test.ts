@@ -12,7 +12,8 @@ import { HttpServer, httpLimits } from '../../../src/daemon/http/http-server.ts'
 import { operatingRoutes } from '../../../src/daemon/http/operating-routes.ts';
 import { type Route, textType } from '../../../src/daemon/http/routes.ts';
 import { readBody } from '../../../src/frontends/http/request-body.ts';
-import { sampleStatus, until } from '../../kit/doubles/grpc-harness.ts';
+import { sampleStatus } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { replica } = sampleStatus;

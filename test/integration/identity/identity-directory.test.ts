@@ -1,7 +1,7 @@
 import { statSync, utimesSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { IdentityDirectory } from '../../../src/identity/identity-directory.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 it('gives certificate, key and roots a new time together, as gRPC for Java needs', async () => {
   const scratch = new Scratch();

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { claimPort } from '../../../src/identity/relay/port-claim.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 
 it('keeps a port from other services until the last instance that shares it has ended', async () => {
   const [port = 0] = await freePorts(1);

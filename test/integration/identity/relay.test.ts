@@ -13,7 +13,7 @@ import { relayLimits } from '../../../src/identity/relay/limits.ts';
 import { Relay } from '../../../src/identity/relay/relay.ts';
 import { createCa, createIssuer, type Issued } from '../../../src/server/certificate-authority.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { freePortRange } from '../../kit/fixtures/free-ports.ts';
 import { certificateOf, IdentityDirectory, idOf, newRoot, rootOfDomain } from '../../kit/support/client/identities.ts';
 
 const request = 'GET / HTTP/1.1\r\nHost: pay\r\n\r\n';

@@ -13,7 +13,7 @@ import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.t
 import type { LookUp } from '../../../src/core/transport/shared-lookups.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 const { CheckFailure } = rollcall.v1;
 const passes = { failure: CheckFailure.CHECK_FAILURE_UNSPECIFIED };

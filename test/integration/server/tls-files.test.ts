@@ -5,7 +5,7 @@ import { afterAll, expect, it } from 'vitest';
 import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { TlsFiles, validityOf } from '../../../src/server/tls-files.ts';
-import { until } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const nowMs = Date.now();

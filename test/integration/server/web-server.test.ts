@@ -5,7 +5,7 @@ import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { AgentDrain } from '../../../src/server/agent-drain.ts';
 import { webServer } from '../../../src/server/web-server.ts';
 import { openMember } from '../../../src/testkit/open-member.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 it.each([
   ['127.0.0.0/8', /^10\.1\.2\.3:0$/],

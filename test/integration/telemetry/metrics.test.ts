@@ -12,7 +12,8 @@ import { LoopMonitor } from '../../../src/server/telemetry/loop-monitor.ts';
 import { diskWriteRecorder, measuredDisk } from '../../../src/server/telemetry/measured-disk.ts';
 import { loopResolutionMs, MemberMetrics } from '../../../src/server/telemetry/metrics.ts';
 import { countReplicaEvent } from '../../../src/server/telemetry/replica-metrics.ts';
-import { sampleStatus, until } from '../../kit/doubles/grpc-harness.ts';
+import { sampleStatus } from '../../kit/doubles/grpc-harness.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 let metrics: MemberMetrics;
 let lines: Record<string, unknown>[];

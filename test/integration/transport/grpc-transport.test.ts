@@ -16,7 +16,7 @@ import { identityOf, Member, type MemberOptions, peerOf } from '../../kit/suppor
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { Relay } from './relay.ts';
 import { grpcRig, type TransportRig } from '../../kit/support/transport/rigs.ts';
-import { closedPort } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 /** Random-looking bytes, the same in every run. */
 const noise = createHash('shake128', { outputLength: 50_000 }).digest();

@@ -9,7 +9,7 @@ import { reasonCodes } from '../../../src/domain/errors.ts';
 import type { MethodName } from '../../../src/client/connection/methods.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
-import { closedPort } from '../processes/free-ports.ts';
+import { closedPort } from '../fixtures/free-ports.ts';
 
 export const v1 = rollcall.v1;
 export type Stream = ServerDuplexStream<Buffer, Buffer>;
@@ -194,13 +194,4 @@ function methodDefinition(name: MethodName): MethodDefinition<Buffer, Buffer> {
     responseDeserialize: same,
     originalName: name,
   };
-}
-
-/** Polls until the condition is true. The timeout error includes `what`. */
-export async function until(holds: () => boolean, what: string, timeoutMs = 50_000): Promise<void> {
-  const endMs = performance.now() + timeoutMs;
-  while (!holds()) {
-    if (performance.now() > endMs) throw new Error(`waited in vain: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
 }

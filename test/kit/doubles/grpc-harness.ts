@@ -14,7 +14,7 @@ import { EdgeRegistry } from './edge-registry.ts';
 import { TrafficDouble } from './traffic-double.ts';
 import { permissiveAccess } from './permissive-access.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
-import { closedPort } from '../processes/free-ports.ts';
+import { closedPort } from '../fixtures/free-ports.ts';
 
 /** Records all observed events. */
 export class RecordingObserver implements GrpcObserver {
@@ -255,15 +255,6 @@ export function detailsOf(error: ServiceError): {
     retryInfo: retry === undefined ? undefined : google.rpc.RetryInfo.decode(retry),
     badRequest: request === undefined ? undefined : google.rpc.BadRequest.decode(request),
   };
-}
-
-/** Polls until the condition is true, for at most 10 s. */
-export async function until(condition: () => boolean, what: string): Promise<void> {
-  const limit = Date.now() + 10_000;
-  while (!condition()) {
-    if (Date.now() > limit) throw new Error(`not within 10 s: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
 }
 
 export function registerBytes(id: string, extra: rollcall.v1.RegisterRequest.$Properties = {}): Uint8Array {

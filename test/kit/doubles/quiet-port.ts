@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { Worker } from 'node:worker_threads';
-import { closedPort } from '../processes/free-ports.ts';
+import { closedPort } from '../fixtures/free-ports.ts';
 
 const program = `
   const { createServer } = require('node:net');

@@ -1,4 +1,4 @@
-import type { ProcessCluster } from '../processes/process-cluster.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 import type { FuzzRun } from './fuzz-run.ts';
 import type { Probe } from './probe.ts';
 import type { Vitals } from './vitals.ts';
@@ -21,7 +21,7 @@ interface Sample {
 
 /** Samples the members' resource use during a run, and checks for leaks at the end. */
 export class ResourceMonitor {
-  readonly #cluster: ProcessCluster;
+  readonly #cluster: Cluster;
   readonly #run: FuzzRun;
   readonly #say: (line: string) => void;
   readonly #samples = new Map<string, Sample[]>();
@@ -33,7 +33,7 @@ export class ResourceMonitor {
   #lastRequests = 0;
   #lastMs = 0;
 
-  constructor(cluster: ProcessCluster, run: FuzzRun, say: (line: string) => void) {
+  constructor(cluster: Cluster, run: FuzzRun, say: (line: string) => void) {
     this.#cluster = cluster;
     this.#run = run;
     this.#say = say;

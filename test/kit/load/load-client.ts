@@ -2,7 +2,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
 import { retryable } from '../processes/grpc-calls.ts';
 import type { Attempt, LoadKey, LoadStore } from './load-store.ts';
-import { sleep } from '../processes/process-cluster.ts';
+import { sleep } from '../fixtures/waiting.ts';
 
 /** What is known of one id that a client has written. */
 export type Known =

@@ -4,7 +4,7 @@ import type { InstanceInput } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { GrpcCalls, retryable } from '../processes/grpc-calls.ts';
 import type { Added, Attempt, LoadKey, LoadStore } from './load-store.ts';
-import { sleep } from '../processes/process-cluster.ts';
+import { sleep } from '../fixtures/waiting.ts';
 
 const {
   Consistency,

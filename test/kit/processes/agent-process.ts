@@ -3,7 +3,9 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { commandOf, killOnExit, launcher, type MemberPlan, waitFor } from './process-cluster.ts';
+import { type MemberPlan } from '../cluster/member-plan.ts';
+import { until } from '../fixtures/waiting.ts';
+import { commandOf, killOnExit, launcher } from './launcher.ts';
 
 /** `rollcall agent` as a child process, on ports of 127.0.0.1 that it chooses. The caller must call `stop`. */
 export class AgentProcess {
@@ -38,10 +40,10 @@ export class AgentProcess {
     killOnExit(child);
     this.log = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (this.log += String(chunk)));
-    const [, http = '', dns = ''] = await waitFor('the agent to listen', 60_000, async () => {
+    const [, http = '', dns = ''] = await until(async () => {
       if (child.exitCode !== null) throw new Error(`the agent has exited: ${this.log}`);
       return /"http":"(.*?)","dns":"(.*?)"/.exec(this.log) ?? undefined;
-    });
+    }, 'the agent to listen', 60_000);
     this.#http = http;
     this.dns.setServers([dns]);
   }

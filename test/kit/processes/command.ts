@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { launcher } from './process-cluster.ts';
+import { launcher } from './launcher.ts';
 
 /** Runs `rollcall` in a child process. Rejects with its stderr if it fails. */
 export async function runCommand(

@@ -1,4 +1,4 @@
-import { Client, credentials, status } from '@grpc/grpc-js';
+import { type ChannelCredentials, Client, credentials, status } from '@grpc/grpc-js';
 
 const same = (value: Buffer): Buffer => value;
 /** A member that was killed is back within a moment: the default backoff of up to two minutes would miss it. */
@@ -18,6 +18,11 @@ export const retryable: ReadonlySet<number> = new Set([
 /** Makes raw unary calls over one persistent connection per address. Close it when done. */
 export class GrpcCalls {
   readonly #clients = new Map<string, Client>();
+  readonly #credentials: ChannelCredentials;
+
+  constructor(given: ChannelCredentials = credentials.createInsecure()) {
+    this.#credentials = given;
+  }
 
   /** Rejects with the ServiceError of grpc-js. */
   call(address: string, path: string, bytes: Uint8Array, timeoutMs: number): Promise<Buffer> {
@@ -42,7 +47,7 @@ export class GrpcCalls {
   #client(address: string): Client {
     const known = this.#clients.get(address);
     if (known !== undefined) return known;
-    const client = new Client(address, credentials.createInsecure(), channel);
+    const client = new Client(address, this.#credentials, channel);
     this.#clients.set(address, client);
     return client;
   }

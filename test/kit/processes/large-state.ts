@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { RollcallClient } from '../../../src/client/client.ts';
-import type { ProcessCluster } from './process-cluster.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 
 /** Registers `web-0` and so on. Each takes 16 kB of the state, which LevelDB cannot compress. */
-export async function fillLarge(cluster: ProcessCluster, instances: number): Promise<void> {
+export async function fillLarge(cluster: Cluster, instances: number): Promise<void> {
   const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
   const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 1 }];
   try {

@@ -37,7 +37,7 @@ export class MemoryGroups {
     }
   }
 
-  /** Writes a launcher for ProcessCluster, which runs `command serve --config ID.yaml` in the group of that member. */
+  /** Writes a launcher for Cluster, which runs `command serve --config ID.yaml` in the group of that member. */
   launcher(command: readonly string[]): string {
     const file = join(this.#directory, 'in-group');
     const words = command.map((word) => `'${word}'`).join(' ');

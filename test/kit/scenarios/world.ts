@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { sleep } from '../processes/process-cluster.ts';
+import { sleep } from '../fixtures/waiting.ts';
 import { type Caller, type CallerKind, isSelected, type Target } from './callers/caller.ts';
 import { Arrivals } from './rig/arrivals.ts';
 import { dnsTtlSeconds, type Members } from './rig/members.ts';

@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
 import type { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { killOnExit, sleep, waitFor } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
+import { killOnExit } from '../../kit/processes/launcher.ts';
 
 /** Leaves time for several JVMs to start on a busy machine. */
 export const timeout = 120_000;
@@ -41,12 +42,12 @@ export class ExampleService {
     const [port = 0] = await freePorts(1);
     const service = variables.ROLLCALL_SERVICE;
     const started = new ExampleService(program, port, variables);
-    await waitFor(`the registration of ${service}`, timeout, async () => {
+    await until(async () => {
       await sleep(200);
       assert.equal(started.#child.exitCode, null, `${service} has exited`);
       const { instances } = await client.discover({ service });
       return instances.find(({ callable, endpoints }) => callable && endpoints[0]?.port === port);
-    });
+    }, `the registration of ${service}`, timeout);
     return started;
   }
 

@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { ExampleService, type ServiceCommand, testDirectory, timeout } from './example-service.ts';
 
 /** Starts a member with TLS and enforced roles. The token has only the permissions that `front` needs. */
@@ -12,8 +13,8 @@ async function startSecuredMember() {
   const directory = testDirectory();
   const members = await planMembers(1);
   const { configurations, client: certificate } = await makeTls(join(directory, 'tls'), members);
-  const extraConfiguration = `${configurations.get('a')}auth:\n  administrators: [cert:example]\n`;
-  const cluster = new ProcessCluster({ directory, members, extraConfiguration });
+  const configuration = `${configurations.get('a')}auth:\n  administrators: [cert:example]\n`;
+  const cluster = new Cluster({ directory, members, configuration });
   onTestFinished(() => cluster.stop());
   cluster.startAll();
   await cluster.leader(timeout);

@@ -6,8 +6,11 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { killOnExit, launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
+import { killOnExit, launcher } from '../../kit/processes/launcher.ts';
 import { testDirectory, timeout } from './example-service.ts';
 
 export const slow = { timeout: 5 * timeout };
@@ -16,7 +19,7 @@ export const polling = { timeout, interval: 200 };
 /** Starts a member, the service `back` and a setting. */
 export async function startShop(variables: NodeJS.ProcessEnv = {}) {
   const directory = testDirectory();
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
+  const cluster = new Cluster({ directory, members: await planMembers(1) });
   onTestFinished(() => cluster.stop());
   cluster.startAll();
   await cluster.leader(timeout);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { root } from '../../kit/project/project.ts';
 import { expectWorkingApplication, polling, slow, startShop } from './matrix.ts';
 

@@ -7,7 +7,7 @@ import { onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Rollout } from '../../../src/client/types.ts';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { allCallers } from '../../kit/scenarios/callers/all-callers.ts';
 import type { Outcome } from '../../kit/scenarios/rig/arrivals.ts';
 import type { Backend } from '../../kit/scenarios/rig/backend.ts';

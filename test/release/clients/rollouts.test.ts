@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { sleep } from '../../kit/processes/process-cluster.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import { timeout } from './example-service.ts';
 import { type Flaw, kinds, languages, Release, type Rig, startRig, usualMs } from './rollout-rig.ts';
 

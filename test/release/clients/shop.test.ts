@@ -5,7 +5,9 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { libraryProgram } from '../../kit/processes/library-programs.ts';
-import { planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import { root } from '../../kit/project/project.ts';
 import { ExampleService, testDirectory, timeout } from './example-service.ts';
 
@@ -87,7 +89,7 @@ class Shop {
 it('a shop in four languages loses no call in deployments and outages', async (context) => {
   const isBuilt = Object.values(commands).every(([file = '']) => existsSync(file));
   context.skip(!isBuilt, 'needs `.ci/install clients`');
-  const cluster = new ProcessCluster({ directory: testDirectory(), members: await planMembers(3) });
+  const cluster = new Cluster({ directory: testDirectory(), members: await planMembers(3) });
   onTestFinished(() => cluster.stop());
   cluster.startAll();
   await cluster.leader(timeout);

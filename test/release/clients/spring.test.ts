@@ -10,8 +10,10 @@ import { text } from 'node:stream/consumers';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { ExampleService, testDirectory, timeout } from './example-service.ts';
 
@@ -48,14 +50,14 @@ greeting: inactive
 `;
 const passphrase = 'password';
 
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let client: RollcallClient;
 /** Has a certificate for the name pay, which the applications trust. */
 let keyStore: string;
 
 beforeEach(async (context) => {
   context.skip(!existsSync(built), 'needs `.ci/install clients`');
-  cluster = new ProcessCluster({ directory: testDirectory(), members: await planMembers(1) });
+  cluster = new Cluster({ directory: testDirectory(), members: await planMembers(1) });
   onTestFinished(() => cluster.stop());
   cluster.startAll();
   await cluster.leader(timeout);

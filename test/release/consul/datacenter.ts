@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { Sandbox } from '../deployment/sandbox.ts';
 import { Machine } from './machine.ts';

@@ -7,14 +7,15 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-terraform-'));
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let agent: AgentProcess;
 
 beforeAll(async () => {
-  cluster = new ProcessCluster({ directory, members: await planMembers(3, true) });
+  cluster = new Cluster({ directory, members: await planMembers(3, true) });
   cluster.startAll();
   await cluster.whole(60_000);
   agent = new AgentProcess(directory, 'builder', cluster.members);

@@ -9,7 +9,7 @@ import { type Plan, parsePlan } from '../../../src/cli/cluster/kubernetes/plan.t
 import { checkFile } from '../../../src/cli/registry/check-files.ts';
 import { type MemberConfig, memberConfigOf } from '../../../src/server/config.ts';
 import { root } from '../../kit/project/project.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { isInstalled } from '../../kit/support/docs/terminal.ts';
 import { block } from './helm-site.ts';
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { makeImage } from '../../../scripts/release/archives.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { block, canRunHelm, HelmSite, type Writer } from './helm-site.ts';
 import { writing } from './kubernetes-cluster.ts';
 import { makeRelease, version } from './release-files.ts';

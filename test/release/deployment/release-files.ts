@@ -6,7 +6,7 @@ import { vi } from 'vitest';
 import type { Publishable } from '../../../scripts/release/archives.ts';
 import { must } from '../../../src/base/assert.ts';
 import { readText, repositoryPaths, root } from '../../kit/project/project.ts';
-import type { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import type { Scratch } from '../../kit/fixtures/scratch.ts';
 
 // The pages name a release, while package.json may have a version between two.
 export const version = must(

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { makeArchive, makeDebianPackage, makeImage } from '../../../scripts/release/archives.ts';
 import { must } from '../../../src/base/assert.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText } from '../../kit/project/project.ts';
 import { deployWithDocker, deployWithKubernetes, deployWithSystemd } from './deploy-page.ts';
 import { startEngine } from './docker-engine.ts';

@@ -7,8 +7,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { killOnExit, planMember, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMember } from '../../kit/cluster/member-plan.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { killOnExit } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
 import { stepMs } from './timeouts.ts';
 
@@ -30,7 +33,7 @@ it('dig, Node and dnsmasq get right answers for 0, 1, 50 and 5,000 instances', a
   if (['dig', 'dnsmasq'].some((tool) => spawnSync(tool, ['-v']).status !== 0)) context.skip('needs dig and dnsmasq');
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-dns-'));
   const [dns = 0, forwarder = 0] = await freePorts(2);
-  const cluster = new ProcessCluster({ directory, members: [{ ...(await planMember('a')), dns }] });
+  const cluster = new Cluster({ directory, members: [{ ...(await planMember('a')), dns }] });
   const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: stepMs });
   const file = join(directory, 'dnsmasq.conf');
   writeFileSync(file, readFileSync(join(root, 'examples/mesh/dns/dnsmasq.conf'), 'utf8').replace('7453', `${dns}`));
@@ -45,7 +48,7 @@ it('dig, Node and dnsmasq get right answers for 0, 1, 50 and 5,000 instances', a
   });
   cluster.startAll();
   for (const count of [1, 50, 5_000]) await fill(client, count);
-  await waitFor('dnsmasq', stepMs, () => dig(forwarder, 'consul', 'SOA').catch(() => undefined));
+  await until(() => dig(forwarder, 'consul', 'SOA').catch(() => undefined), 'dnsmasq', stepMs);
 
   for (const port of [dns, forwarder]) {
     const count = async (...words: readonly string[]) =>

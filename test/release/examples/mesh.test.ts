@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { ServerCredentials } from '@grpc/grpc-js';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
-import { planMembers } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { callerNames, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';
 
@@ -40,7 +40,7 @@ it('callers use the secrets that a service names, and check its name', async () 
     return { cert_chain: Buffer.from(made.certificate), private_key: Buffer.from(made.key) };
   };
   const [web] = await Promise.all(['web', 'own', 'public'].map(certify));
-  await mesh.start({ members, extraConfiguration: configurations });
+  await mesh.start({ members, configuration: configurations });
   const demanding = ServerCredentials.createSsl(Buffer.from(authority.certificate), web ? [web] : [], true);
   await mesh.register('a', await mesh.backends.start('a', demanding));
   const secure = (name: string) =>

@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 

@@ -9,7 +9,7 @@ import { Client, credentials } from '@grpc/grpc-js';
 import { register as registerXds } from '@grpc/grpc-js-xds';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { runCommand } from '../../kit/processes/command.ts';
-import { planMembers } from '../../kit/processes/process-cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { stepMs } from './timeouts.ts';
 import { examples, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';

@@ -3,7 +3,8 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const h2spec = join(import.meta.dirname, 'build/h2spec');
 
@@ -11,7 +12,7 @@ it("a member's client port passes h2spec", { timeout: 600_000 }, async (context)
   if (!existsSync(h2spec)) context.skip('needs h2spec: run .ci/install tools');
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-h2spec-'));
   const members = await planMembers(1);
-  const cluster = new ProcessCluster({ directory, members });
+  const cluster = new Cluster({ directory, members });
   onTestFinished(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true });

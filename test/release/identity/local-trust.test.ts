@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { certificateOf, IdentityDirectory, newRoot } from '../../kit/support/client/identities.ts';
 
 it('PostgreSQL and nginx grant a caller from another machine no more behind a relay than without it', async () => {

@@ -9,7 +9,8 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { kv } from '../../kit/doubles/consul-cluster.ts';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
 import { GrpcCalls } from '../../kit/processes/grpc-calls.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const { v1 } = rollcall;
 const mib = 1024 * 1024;
@@ -25,7 +26,7 @@ type Outcome = number | 'overloaded';
 
 const calls = new GrpcCalls();
 let directory: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let follower: { readonly grpc: string; readonly http: string };
 
 function range<T>(length: number, make: (i: number) => T): T[] {
@@ -102,7 +103,7 @@ const kinds: readonly (readonly [name: string, sizeMin: number, request: (i: num
 describe.runIf(process.platform === 'linux')('three members stay within 2 GiB and keep their leader', () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'rollcall-responses-'));
-    cluster = new ProcessCluster({ directory, members: await planMembers(3, true) });
+    cluster = new Cluster({ directory, members: await planMembers(3, true) });
     cluster.startAll();
     const { leaderId } = await cluster.whole(60_000);
     const { client, web } = must(

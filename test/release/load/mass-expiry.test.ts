@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const scale = Number(process.env['ROLLCALL_SCALE'] ?? 1);
 const services = Array.from({ length: Math.ceil(500 * scale) }, (_, i) => `s${i}`);
@@ -27,7 +28,7 @@ async function listen(): Promise<number> {
 
 it(`${leases} leases that expire together cause no election`, { timeout: 1_500_000 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-expiry-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(3, true) });
+  const cluster = new Cluster({ directory, members: await planMembers(3, true) });
   const client = new RollcallClient({ servers: cluster.clientAddresses, namespace: 'default' });
   onTestFinished(async () => {
     client.close();

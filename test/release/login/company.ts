@@ -9,11 +9,12 @@ import { join } from 'node:path';
 import { Provider } from 'oidc-provider';
 import type { Page } from 'playwright-core';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { tlsConfigurationOf } from '../../kit/processes/tls-cluster.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 /** Short, so that tests see several renewals. */
 const idTokenSeconds = 8;
@@ -90,12 +91,12 @@ export async function startCompany() {
   };
   const folder = new ClusterFolder(scratch.file('cluster'), Date.now());
   await folder.addAuthorities();
-  const extraConfiguration = new Map<string, string>();
+  const configuration = new Map<string, string>();
   for (const member of members) {
     const rest = `  localPlaintext: false\nauth: ${JSON.stringify(auth)}\naudit: {file: audit-${member.id}.jsonl}\n`;
-    extraConfiguration.set(member.id, (await tlsConfigurationOf(folder, member)) + rest);
+    configuration.set(member.id, (await tlsConfigurationOf(folder, member)) + rest);
   }
-  const cluster: ProcessCluster = new ProcessCluster({ directory: scratch.path, members, extraConfiguration });
+  const cluster: Cluster = new Cluster({ directory: scratch.path, members, configuration });
   cluster.startAll();
   const at = await folder.addClient('operator', []);
   const place = ['--server', cluster.clientAddresses.join(','), '--ca', join(at, 'ca.crt')];

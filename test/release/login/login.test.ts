@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { act, hasBrowser, startBrowser } from '../../kit/support/ui/browser.ts';
 import { enter, startCompany } from './company.ts';
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
   if (!hasBrowser) return;
   [company, browser] = await Promise.all([startCompany(), startBrowser()]);
   const role = ['role', 'set', 'shop', '--allow', 'read,register=default/*', '--for', 'group:Shop Developers'];
-  await waitFor('the role', 120_000, async () => (await company.operator(...role)).exitCode === 0 || undefined);
+  await until(async () => (await company.operator(...role)).exitCode === 0 || undefined, 'the role', 120_000);
   await company.operator('register', 'checkout', '--id', '1', '--persistent', '--endpoint', 'main=http://127.0.0.1:1');
 });
 

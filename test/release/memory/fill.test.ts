@@ -9,7 +9,10 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vites
 import { must } from '../../../src/base/assert.ts';
 import { GrpcCalls, retryable } from '../../kit/processes/grpc-calls.ts';
 import { canLimitMemory, MemoryGroups } from '../../kit/processes/memory-groups.ts';
-import { launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
 import { type Call, type Load, loads, untilKnown } from './loads.ts';
 
@@ -30,7 +33,7 @@ describe.each([
 ])('$name', { timeout: 1_800_000 }, ({ commandIn, limits }) => {
   let directory: string;
   let groups: MemoryGroups;
-  let cluster: ProcessCluster;
+  let cluster: Cluster;
   let consul: string;
   let sampler: NodeJS.Timeout;
   /** The members that ended, as `ID SIGNAL`. */
@@ -55,7 +58,7 @@ describe.each([
     const members = await planMembers(limits.length, true);
     groups = new MemoryGroups(directory, new Map(members.map(({ id }, i) => [id, (limits[i] ?? 0) * mib])));
     const onExit = (id: string, code: number | null, signal: string | null) => exits.push(`${id} ${signal ?? code}`);
-    cluster = new ProcessCluster({ directory, members, launcher: groups.launcher(commandIn(directory)), onExit });
+    cluster = new Cluster({ directory, members, launcher: groups.launcher(commandIn(directory)), onExit });
     cluster.startAll();
     await cluster.whole(waitMs);
     consul = `http://127.0.0.1:${members[0]?.web}`;

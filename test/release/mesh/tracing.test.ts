@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
 import { blockStarting, commandsOf } from '../../kit/support/docs/page-blocks.ts';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';

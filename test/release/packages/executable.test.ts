@@ -8,17 +8,19 @@ import { promisify } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Architecture, canHoldProgram, makeExecutable } from '../../../scripts/release/executable.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
-import { killOnExit, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { killOnExit } from '../../kit/processes/launcher.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { soon } from '../../kit/support/remote/places.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 
 let directory: string;
 let file: string;
-let cluster: ProcessCluster;
+let cluster: Cluster;
 let env: NodeJS.ProcessEnv;
 
 async function rollcall(...args: readonly string[]): Promise<string> {
@@ -50,7 +52,7 @@ describe('the executable', () => {
     const { client, configurations } = await makeTls(join(directory, 'tls'), members);
     mkdirSync(join(directory, 'bin'));
     for (const tool of ['sh', 'sleep']) symlinkSync(`/bin/${tool}`, join(directory, 'bin', tool));
-    cluster = new ProcessCluster({ directory, members, launcher: file, extraConfiguration: configurations });
+    cluster = new Cluster({ directory, members, launcher: file, configuration: configurations });
     env = { ...client, PATH: join(directory, 'bin'), ROLLCALL_SERVER: cluster.clientAddresses.join() };
     cluster.startAll();
     await cluster.whole(60_000);
@@ -100,7 +102,7 @@ describe('the executable', () => {
 
   it('loads a large state in two threads after a kill', async () => {
     const own = mkdtempSync(join(directory, 'large-'));
-    const alone = new ProcessCluster({ directory: own, members: await planMembers(1), launcher: file });
+    const alone = new Cluster({ directory: own, members: await planMembers(1), launcher: file });
     onTestFinished(() => alone.stop());
     alone.startAll();
     await alone.whole(60_000);

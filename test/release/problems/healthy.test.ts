@@ -4,9 +4,12 @@ import { expect, it, onTestFinished } from 'vitest';
 import { range, Tasks } from '../../../scripts/bench/fleet/tasks.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster, sleep, slowElections } from '../../kit/processes/process-cluster.ts';
-import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const services = ['web', 'cart', 'pay'];
 const random = new SeededRandom(1);
@@ -36,10 +39,10 @@ it('half an hour of deployments, canaries, drains and new leaders raises no prob
   timeout: 3_600_000,
 }, async () => {
   const [scratch, tasks] = [new Scratch(), new Tasks()];
-  const cluster = new ProcessCluster({
+  const cluster = new Cluster({
     directory: scratch.path,
     members: await planMembers(3),
-    extraConfiguration: slowElections,
+    configuration: slowElections,
   });
   const client = new RollcallClient({ servers: cluster.clientAddresses });
   const running = new Map<string, () => Promise<void>>();

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { parse } from 'yaml';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import type { Fault } from './stage.ts';
 
 export const identityFaults: Readonly<Record<string, Fault>> = {

@@ -6,9 +6,10 @@ import { expect } from 'vitest';
 import { parse } from 'yaml';
 import { caDays } from '../../../src/server/certificate-authority.ts';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { planMember, sleep } from '../../kit/processes/process-cluster.ts';
-import { makeTls } from '../../kit/processes/tls-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { planMember } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
+import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { buildFaultyMember, eventually, type Fault, type Stage } from './stage.ts';
 
 const mib = 2 ** 20;

@@ -6,10 +6,10 @@ import { detailedDigests } from '../../../src/client/tracing/call-digests.ts';
 import { CallMeter } from '../../../src/client/tracing/call-meter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { sleep } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import { devDocument, RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { eventually, type Fault, type Stage } from './stage.ts';
 
 const down = { status: 'INSTANCE_STATUS_DOWN' };

@@ -8,10 +8,12 @@ import { planFleetMembers } from '../../../scripts/bench/fleet/parts.ts';
 import { Tasks } from '../../../scripts/bench/fleet/tasks.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ProblemKind } from '../../../src/domain/problems/kinds.ts';
-import { type MemberPlan, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { type MemberPlan } from '../../kit/cluster/member-plan.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import { root } from '../../kit/project/project.ts';
 import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { postTo } from '../../kit/support/ui/browser.ts';
 import type { Defects } from './faulty-member.ts';
 
@@ -50,7 +52,7 @@ export async function buildFaultyMember(directory: string, version: string): Pro
 /** The members a, b and c, of which a leads at first. Commands go to b. */
 export class Stage {
   readonly directory = mkdtempSync(join(tmpdir(), 'rollcall-problems-'));
-  readonly cluster: ProcessCluster;
+  readonly cluster: Cluster;
   /** What keeps the fault going. It ends before the remedy. */
   readonly tasks = new Tasks();
   readonly launchers = new Map<string, string>();
@@ -61,11 +63,11 @@ export class Stage {
   readonly #configurations = new Map<string, object>();
 
   private constructor(launcher: string, members: readonly MemberPlan[]) {
-    this.cluster = new ProcessCluster({
+    this.cluster = new Cluster({
       directory: this.directory,
       members,
       // The defects are those of one thread.
-      extraConfiguration: 'consensusThread: false\nraft: { electionTicksMin: 60, electionTicksMax: 80 }',
+      configuration: 'consensusThread: false\nraft: { electionTicksMin: 60, electionTicksMax: 80 }',
       launcherOf: (id) => this.launchers.get(id) ?? launcher,
       environmentOf: (id) => ({ DEFECTS: this.file(`${id}.json`) }),
     });

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { waitFor } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-prometheus-'));
@@ -38,12 +38,12 @@ it('Prometheus scrapes the instances that are registered', async (context) => {
   const [own] = await freePorts(1);
   const args = [`--config.file=${file}`, `--storage.tsdb.path=${directory}`, `--web.listen-address=127.0.0.1:${own}`];
   prometheus = spawn('prometheus', args, { stdio: 'ignore' });
-  const metric = await waitFor('a scrape', 60_000, async () => {
+  const metric = await until(async () => {
     const response = await fetch(`http://127.0.0.1:${own}/api/v1/query?query=up==1`).catch(() => undefined);
     if (response?.ok !== true) return undefined;
     const { data } = (await response.json()) as { data: { result: { metric: object }[] } };
     return data.result[0]?.metric;
-  });
+  }, 'a scrape', 60_000);
   expect(metric).toMatchObject({ instance: http, service: 'web' });
   await dev.kill();
 });

@@ -12,8 +12,8 @@ import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { EtcdSource } from '../../../src/sync/registries/etcd-source.ts';
 import { ZooKeeperSource } from '../../../src/sync/registries/zookeeper-source.ts';
 import { ZooKeeperTarget } from '../../../src/sync/registries/zookeeper-target.ts';
-import { freePorts } from '../../kit/processes/free-ports.ts';
-import { killOnExit } from '../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { killOnExit } from '../../kit/processes/launcher.ts';
 import { copyIn } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile } from '../../kit/support/sync/helpers.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
-import { launcher } from '../../kit/processes/process-cluster.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { eventually } from '../consul/datacenter.ts';
 import { quoted, Sandbox } from '../deployment/sandbox.ts';

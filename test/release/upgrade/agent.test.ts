@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
-import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { callMember } from './consul-data.ts';
 import { releases } from './releases.ts';
 
@@ -28,7 +30,7 @@ it.each(cases)(
     const former = join(folder, 'dist/cli/launcher.cjs');
     const members = await planMembers(1, true);
     let memberProgram = former;
-    const cluster = new ProcessCluster({ directory, members, launcherOf: () => memberProgram });
+    const cluster = new Cluster({ directory, members, launcherOf: () => memberProgram });
     const agent = new AgentProcess(directory, 'one', members);
     onTestFinished(async () => {
       await agent.stop('SIGKILL');

@@ -7,7 +7,9 @@ import { expect, it, onTestFinished } from 'vitest';
 import { featureLevels, supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../kit/cluster/cluster.ts';
+import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { launcher } from '../../kit/processes/launcher.ts';
 import { hasConsul, storeConsulData } from './consul-data.ts';
 import { type Release, releases } from './releases.ts';
 import { recordsAt } from './records.ts';
@@ -40,11 +42,11 @@ async function start(release: Release) {
     featureLevels?: Record<string, number>;
   };
   const level = Math.max(...Object.values(featureLevels));
-  const cluster = new ProcessCluster({
+  const cluster = new Cluster({
     directory,
     members,
     launcherOf: (id) => launchers.get(id) ?? former,
-    extraConfiguration: 'access-rules' in featureLevels ? 'auth: { administrators: [anonymous] }' : '',
+    configuration: 'access-rules' in featureLevels ? 'auth: { administrators: [anonymous] }' : '',
   });
   const client = new library.RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: waitMs });
   onTestFinished(async () => {

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { MemberPlan } from '../../kit/processes/process-cluster.ts';
+import type { MemberPlan } from '../../kit/cluster/member-plan.ts';
 import type { Release } from './releases.ts';
 
 export function hasConsul({ folder }: Release): boolean {

@@ -3,7 +3,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { cliErrorOf, exitCodes } from '../../../src/cli/exit-codes.ts';
 import { fileErrorOf } from '../../../src/cli/file-error.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -7,7 +7,7 @@ import { compareRoles, lockOutOf } from '../../../src/cli/apply/roles.ts';
 import { objectText } from '../../../src/domain/applied.ts';
 import type { Guard } from '../../../src/domain/routing/guarded-route.ts';
 import { readText } from '../../kit/project/project.ts';
-import { cliWith } from '../../kit/support/cli/run-cli.ts';
+import { cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const parse = (text: string) => parseDeclarations(text, 'f', { namespace: 'default' });
 

@@ -4,7 +4,7 @@ import { batchesOf } from '../../../src/cli/registry/apply-command.ts';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { checkUnique } from '../../../src/cli/registry/apply-file.ts';
 import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
-import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const one = 'service: db\nid: a\nendpoints: [sql=postgres://10.0.0.9:5432]\n';
 

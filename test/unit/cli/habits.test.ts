@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import { spelledOut } from '../../../src/cli/habits/spellings.ts';
 import { yamlText } from '../../../src/cli/output/yaml-text.ts';
 import { buildProgram } from '../../../src/cli/program.ts';
-import { cli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { cli, testIo } from '../../kit/fixtures/run-cli.ts';
 
 const program = buildProgram(testIo(), { command: undefined, quietErrors: true, done: () => {} });
 

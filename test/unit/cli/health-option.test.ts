@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseHealth } from '../../../src/cli/registry/health-option.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 
 it.each([
   ['tcp', { kind: 'tcp' }],

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { buildProgram } from '../../../src/cli/program.ts';
-import { testIo } from '../../kit/support/cli/run-cli.ts';
+import { testIo } from '../../kit/fixtures/run-cli.ts';
 
 /** Commands that the program knows when it parses these arguments. */
 function builtFor(...args: readonly string[]): readonly string[] {

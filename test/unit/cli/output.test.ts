@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Output } from '../../../src/cli/output/output.ts';
-import { Captured } from '../../kit/support/cli/run-cli.ts';
+import { Captured } from '../../kit/fixtures/run-cli.ts';
 
 it('a line break in a name does not begin a new line of a note', () => {
   const stderr = new Captured();

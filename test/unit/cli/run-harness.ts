@@ -7,7 +7,7 @@ import * as localCheck from '../../../src/cli/run/local-check.ts';
 import { LockGuard } from '../../../src/cli/run/lock-runner.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance } from '../../../src/client/types.ts';
-import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 import { VirtualCluster } from '../../kit/support/client/virtual-cluster.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 

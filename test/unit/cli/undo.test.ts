@@ -14,7 +14,7 @@ import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseRestoreInstances } from '../../../src/registry/api/restore/parse-restore.ts';
 import { callable, checks, put, register, tcp, ttl } from '../../kit/doubles/consul-checks.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
-import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 
 let cluster: ConsulCluster;
 let client: RollcallClient;

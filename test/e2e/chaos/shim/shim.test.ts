@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '../../../kit/processes/process-cluster.ts';
+import { until } from '../../../kit/fixtures/waiting.ts';
 import { buildShim, undoProgram } from '../../../kit/chaos/shim/build-shim.ts';
 import { ShimControl } from '../../../kit/chaos/shim/control.ts';
 
@@ -30,7 +30,7 @@ async function writes(program: string, word: string): Promise<() => Promise<void
   const child = spawn(process.execPath, ['-e', program], { env: environment(), stdio: ['ignore', 'pipe', 'inherit'] });
   let said = '';
   child.stdout.on('data', (bytes: Buffer) => (said += bytes.toString()));
-  await waitFor(`"${word}"`, 15_000, async () => (said.includes(word) ? true : undefined));
+  await until(async () => (said.includes(word) ? true : undefined), `"${word}"`);
   return async () => {
     const gone = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGKILL');

@@ -1,8 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../../src/client/client.ts';
-import { Scratch, startDev } from '../../../kit/support/cli/rollcall-process.ts';
-import type { CliResult } from '../../../kit/support/cli/run-cli.ts';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
+import { startDev } from '../../../kit/support/cli/rollcall-process.ts';
+import type { CliResult } from '../../../kit/fixtures/run-cli.ts';
 import { cliWith } from '../steady-cli.ts';
 
 /** A member for one test file, on which anonymous callers are administrators. */

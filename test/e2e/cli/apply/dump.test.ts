@@ -2,7 +2,7 @@
 import { beforeAll, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { runCli } from '../../../../src/cli/program.ts';
-import { Captured, testIo } from '../../../kit/support/cli/run-cli.ts';
+import { Captured, testIo } from '../../../kit/fixtures/run-cli.ts';
 import { ApplyMember } from './apply-member.ts';
 
 const [origin, empty] = [new ApplyMember(), new ApplyMember()];

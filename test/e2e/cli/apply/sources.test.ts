@@ -2,7 +2,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, inject, it } from 'vitest';
-import { startCli } from '../../../kit/support/cli/run-cli.ts';
+import { startCli } from '../../../kit/fixtures/run-cli.ts';
 import { cliWith } from '../steady-cli.ts';
 import { ApplyMember } from './apply-member.ts';
 

@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Load } from '../../../kit/load/load.ts';
-import { ProcessCluster, WaitTimeoutError, waitFor } from '../../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../../kit/cluster/cluster.ts';
+import { WaitTimeoutError, until } from '../../../kit/fixtures/waiting.ts';
 import { RegistryStore } from '../../../kit/load/registry-store.ts';
 import { NameServer } from './name-server.ts';
 
@@ -36,7 +37,7 @@ for (const [i, id] of ids.entries()) {
   configure(id, `127.0.1.${i + 1}`);
   names.addresses.set(nameOf(id), `127.0.1.${i + 1}`);
 }
-const cluster = new ProcessCluster({ directory, members });
+const cluster = new Cluster({ directory, members });
 const load = new Load({
   clients: 4,
   storeOf: () => new RegistryStore('names'),
@@ -73,9 +74,8 @@ async function goOnWithout(id: string, renumbered: () => Promise<void>): Promise
   await renumbered();
   const { acknowledged } = load;
   const asked = names.askedFor(nameOf(id));
-  await waitFor(`writes, and questions for the address of ${id}`, wholeWithinMs, async () =>
-    load.acknowledged >= acknowledged + 200 && names.askedFor(nameOf(id)) >= asked + 2 ? true : undefined,
-  );
+  await until(async () =>
+    load.acknowledged >= acknowledged + 200 && names.askedFor(nameOf(id)) >= asked + 2 ? true : undefined, `writes, and questions for the address of ${id}`, wholeWithinMs);
   const after = await cluster.statusOf(before.memberId, wholeWithinMs);
   if (after?.leaderId === before.leaderId && Number(after.term) === Number(before.term)) return;
   breaches.push(`${before.leaderId} led in term ${before.term}, then ${after?.leaderId} in term ${after?.term}`);

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { FleetProcess } from '../../../../scripts/demo/fleet-process.ts';
 import { busyText, nextText } from '../../../../scripts/demo/machine.ts';
-import { FakeMember, until, v1 } from '../../../kit/doubles/fake-member.ts';
+import { FakeMember, v1 } from '../../../kit/doubles/fake-member.ts';
+import { until } from '../../../kit/fixtures/waiting.ts';
 
 it('reports a busy machine when the load is high, with advice', () => {
   expect([busyText(1, 2), busyText(4, 2), busyText(9, 16)]).toEqual([undefined, undefined, undefined]);

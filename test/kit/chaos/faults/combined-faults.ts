@@ -1,4 +1,4 @@
-import { WaitTimeoutError } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../fixtures/waiting.ts';
 import type { Fault, FaultContext, Injected } from './fault.ts';
 import { pick } from './fault.ts';
 import { networkFaults } from './network-faults.ts';

@@ -1,4 +1,4 @@
-import { waitFor } from '../../processes/process-cluster.ts';
+import { until } from '../../fixtures/waiting.ts';
 import { type Fault, type FaultContext, type Injected, pick } from './fault.ts';
 
 /** How long a member may take to notice what was done to its disk, ms. */
@@ -38,7 +38,7 @@ async function swapped(
         return by;
       };
       try {
-        return `refused by name: the log of ${await waitFor('the refusal', noticeMsMax, refused)} says "${says}"`;
+        return `refused by name: the log of ${await until(refused, 'the refusal', noticeMsMax)} says "${says}"`;
       } catch {
         return '';
       }

@@ -1,5 +1,5 @@
 import { ClientError } from '../../../../src/client/client-error.ts';
-import { waitFor } from '../../processes/process-cluster.ts';
+import { until } from '../../fixtures/waiting.ts';
 import { type Fault, type Injected, pick } from './fault.ts';
 
 /** The timeout for an admin operation under load. */
@@ -12,14 +12,14 @@ function done(text: string, evidence: string): Injected {
 
 /** Retries an admin operation after a temporary rejection: another change in progress, or a lost leader. */
 function untilTaken<T>(what: string, order: () => Promise<T>): Promise<T> {
-  return waitFor(what, orderMsMax, async () => {
+  return until(async () => {
     try {
       return await order();
     } catch (error) {
       if (error instanceof ClientError) return undefined;
       throw error;
     }
-  });
+  }, what, orderMsMax);
 }
 
 export const operatorFaults: readonly Fault[] = [
@@ -63,9 +63,8 @@ export const operatorFaults: readonly Fault[] = [
         return members.find(({ memberId }) => memberId === id)?.kind ?? 'absent';
       };
       await place.start(id);
-      await waitFor(`${id} to become a voter`, orderMsMax, async () =>
-        (await kindOf()) === 'voter' ? true : undefined,
-      );
+      await until(async () =>
+        (await kindOf()) === 'voter' ? true : undefined, `${id} to become a voter`, orderMsMax);
       await untilTaken(`${id} to be removed`, async () => {
         if ((await kindOf()) !== 'absent') await operator.cluster.removeMember({ memberId: id });
         return true;

@@ -1,4 +1,4 @@
-import { WaitTimeoutError, waitFor } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError, until } from '../../fixtures/waiting.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { ShimControl } from '../shim/control.ts';
 import { type Fault, type FaultContext, type Injected, pick } from './fault.ts';
@@ -28,7 +28,7 @@ async function cutPower(context: FaultContext, ids: readonly string[]): Promise<
   for (const control of controls) control.set('diesWriting', 1);
   const oneEnded = async (): Promise<true | undefined> =>
     (await Promise.all(ids.map((id) => place.isRunning(id)))).includes(false) ? true : undefined;
-  await waitFor('a member to end in the midst of a write', writeMsMax, oneEnded).catch((error: unknown) => {
+  await until(oneEnded, 'a member to end in the midst of a write', writeMsMax).catch((error: unknown) => {
     if (!(error instanceof WaitTimeoutError)) throw error;
   });
   await Promise.all(ids.map((id) => place.end(id, 'SIGKILL')));
@@ -83,7 +83,7 @@ export const shimFaults: readonly Fault[] = [
       await context.sleep(noteMs);
       control.set('syncsFail', 1);
       const hasEnded = async (): Promise<true | undefined> => ((await place.isRunning(id)) ? undefined : true);
-      await waitFor(`member ${id}, whose syncs fail, to end`, failureMsMax, hasEnded);
+      await until(hasEnded, `member ${id}, whose syncs fail, to end`, failureMsMax);
       control.set('isNoting', 0);
       control.set('syncsFail', 0);
       const lost = await place.undoUnsynced(id);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { must } from '../../../../src/base/assert.ts';
-import { killOnExit } from '../../processes/process-cluster.ts';
+import { killOnExit } from '../../processes/launcher.ts';
 import { undoProgram } from '../shim/build-shim.ts';
 import { type MemberEndpoints, memberConfiguration } from './member-configuration.ts';
 import {

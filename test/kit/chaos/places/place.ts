@@ -1,5 +1,5 @@
 import type { MemberEndpoints } from './member-configuration.ts';
-import { WaitTimeoutError } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../fixtures/waiting.ts';
 
 /** The kinds of fault injection that an environment supports. */
 export type Capability =

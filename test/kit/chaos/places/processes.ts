@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { planMembers } from '../../processes/process-cluster.ts';
+import { planMembers } from '../../cluster/member-plan.ts';
 import { LocalPlace } from './local-place.ts';
 import type { Capability, PlaceOptions } from './place.ts';
 import { makeDisk, removeDisk } from './small-disks.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { WaitTimeoutError } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../fixtures/waiting.ts';
 import type { Fault } from '../faults/fault.ts';
 import type { Place, PlaceOptions } from '../places/place.ts';
 import { story } from '../report/text-report.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { must } from '../../../../src/base/assert.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { RollcallClient } from '../../../../src/client/client.ts';
-import { WaitTimeoutError, waitFor } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError, until } from '../../fixtures/waiting.ts';
 import { Workload } from '../../simulator/clients/workload.ts';
 import { RunRecorder } from '../../simulator/run/recorder.ts';
 import type { SimEvent } from '../../simulator/types.ts';
@@ -296,7 +296,7 @@ export class ChaosRun {
 
   async #writesSince(ms: number): Promise<void> {
     const enough = async (): Promise<true | undefined> => (this.#pace.writesSince(ms) >= 10 ? true : undefined);
-    await waitFor('acknowledged writes', recoveryMsMax, enough);
+    await until(enough, 'acknowledged writes', recoveryMsMax);
   }
 
   #context(): FaultContext {
@@ -322,7 +322,7 @@ export class ChaosRun {
     workload.mend();
     const mendedMs = this.#world.monotonicMs();
     await this.#orViolation('progress', () =>
-      waitFor('every call to end', answerMsMax, async () => (this.#recorder.open.size === 0 ? true : undefined)),
+      until(async () => (this.#recorder.open.size === 0 ? true : undefined), 'every call to end', answerMsMax),
     );
     for (let tries = 0; ; tries++) {
       const before = await this.#orViolation('replicas', () => this.#view.equal(initial, recoveryMsMax));
@@ -352,11 +352,11 @@ export class ChaosRun {
   /** Waits until every watch has reached `revision` and gone idle. */
   async #allRead(workload: Workload, revision: number, mendedMs: number): Promise<void> {
     try {
-      await waitFor('every watch to be told everything', recoveryMsMax, async () => {
+      await until(async () => {
         const nowMs = this.#world.monotonicMs();
         if (nowMs - mendedMs <= calmMsMin || nowMs - this.#watchedMs <= silenceMs) return undefined;
         return workload.behind(revision).length === 0 ? true : undefined;
-      });
+      }, 'every watch to be told everything', recoveryMsMax);
     } catch (error) {
       const behind = workload.behind(revision).join(', ');
       throw new Error(`${reasonOf(error)}: the state is at revision ${revision}, ${behind}`, { cause: error });

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
-import { sleep } from '../../processes/process-cluster.ts';
+import { sleep } from '../../fixtures/waiting.ts';
 import type { Arrivals, Outcome } from '../rig/arrivals.ts';
 import type { Members } from '../rig/members.ts';
 import type { Providers } from '../rig/providers.ts';

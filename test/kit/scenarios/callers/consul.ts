@@ -1,5 +1,5 @@
 import { must } from '../../../../src/base/assert.ts';
-import { sleep } from '../../processes/process-cluster.ts';
+import { sleep } from '../../fixtures/waiting.ts';
 import { local } from '../rig/members.ts';
 import { type CallerContext, type CallerKind, callerOf } from './caller.ts';
 import { httpCall } from './http-call.ts';

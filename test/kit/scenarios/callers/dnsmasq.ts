@@ -1,7 +1,7 @@
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
-import { freePortRange } from '../../processes/free-ports.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
 import { readText } from '../../project/project.ts';
 import { local } from '../rig/members.ts';
 import { isIsolated, isolationHint } from '../rig/network.ts';

@@ -1,4 +1,4 @@
-import { freePortRange } from '../../processes/free-ports.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
 import { readText } from '../../project/project.ts';
 import { grpcCall, grpcClient } from '../drivers/grpc-call.ts';
 import { local } from '../rig/members.ts';

@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
-import { freePortRange } from '../../processes/free-ports.ts';
-import { launcher } from '../../processes/process-cluster.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
+import { launcher } from '../../processes/launcher.ts';
 import { local } from '../rig/members.ts';
 import { listening } from '../rig/waiting.ts';
 import { type CallerKind, callerOf } from './caller.ts';

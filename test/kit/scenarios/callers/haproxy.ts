@@ -1,4 +1,4 @@
-import { freePortRange } from '../../processes/free-ports.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
 import { blockStarting } from '../../support/docs/page-blocks.ts';
 import { local } from '../rig/members.ts';
 import { listening } from '../rig/waiting.ts';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { must } from '../../../../src/base/assert.ts';
-import { freePortRange } from '../../processes/free-ports.ts';
-import { launcher } from '../../processes/process-cluster.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
+import { launcher } from '../../processes/launcher.ts';
 import { readText } from '../../project/project.ts';
 import { blockStarting } from '../../support/docs/page-blocks.ts';
 import { listening, waitTimeoutMs } from '../rig/waiting.ts';

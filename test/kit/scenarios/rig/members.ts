@@ -2,8 +2,10 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { must } from '../../../../src/base/assert.ts';
-import { freePorts } from '../../processes/free-ports.ts';
-import { type MemberPlan, ProcessCluster, waitFor } from '../../processes/process-cluster.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { Cluster } from '../../cluster/cluster.ts';
+import { type MemberPlan } from '../../cluster/member-plan.ts';
+import { until } from '../../fixtures/waiting.ts';
 import { Disks } from './disks.ts';
 import { Relay } from './relay.ts';
 import { comesFrom } from './socket-owner.ts';
@@ -28,7 +30,7 @@ export const local = (port: number): string => `127.0.0.1:${port}`;
 /** Real members. Callers, providers and peers each reach them through their own relays. */
 export class Members {
   readonly all: readonly Member[];
-  readonly cluster: ProcessCluster;
+  readonly cluster: Cluster;
   readonly disks: Disks;
   #roles: Readonly<Record<string, Member | undefined>> | undefined;
 
@@ -37,7 +39,7 @@ export class Members {
     this.disks = new Disks(directory);
     const environmentOf = (id: string): NodeJS.ProcessEnv => this.disks.environmentOf(id);
     // Detached like the callers: Linux shares processor time by session, so the callers would starve the members.
-    this.cluster = new ProcessCluster({ directory, members: all, detached: true, environmentOf });
+    this.cluster = new Cluster({ directory, members: all, detached: true, environmentOf });
   }
 
   static async plan(directory: string, count: number, settings: Readonly<Record<string, object>>): Promise<Members> {
@@ -77,10 +79,10 @@ export class Members {
   async start(member: Member): Promise<void> {
     this.cluster.start(member.id);
     await this.#updateRelays(member);
-    await waitFor(`member ${member.id} to start`, waitTimeoutMs, () => {
+    await until(() => {
       if (!this.cluster.isRunning(member.id)) throw new Error(this.cluster.logTail(member.id, 3));
       return this.cluster.statusOf(member.id);
-    });
+    }, `member ${member.id} to start`, waitTimeoutMs);
   }
 
   async kill(member: Member, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { must } from '../../../../src/base/assert.ts';
 import { RollcallClient, type Session, type InstanceInput } from '../../../../src/client/index.ts';
-import { freePortRange } from '../../processes/free-ports.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
 import type { Arrivals } from './arrivals.ts';
 import { Backend, checkPath } from './backend.ts';
 import { local, type Members } from './members.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { freePortRange } from '../../processes/free-ports.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
 
 interface Connection {
   readonly sockets: readonly [near: Socket, far: Socket];

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { sleep } from '../../processes/process-cluster.ts';
+import { sleep } from '../../fixtures/waiting.ts';
 
 /** The limit of every wait for a condition. It ends a failing scenario, and is no promise of the product. */
 export const waitTimeoutMs = 60_000;

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { sleep } from '../../processes/process-cluster.ts';
+import { sleep } from '../../fixtures/waiting.ts';
 import { backendSteps } from './backend-steps.ts';
 import { callSteps } from './call-steps.ts';
 import { commandStep } from './command-step.ts';

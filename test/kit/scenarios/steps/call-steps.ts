@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { must } from '../../../../src/base/assert.ts';
-import { sleep } from '../../processes/process-cluster.ts';
+import { sleep } from '../../fixtures/waiting.ts';
 import { type CallPlan, isSelected } from '../callers/caller.ts';
 import { dnsTtlSeconds } from '../rig/members.ts';
 import { messageOf, waitTimeoutMs } from '../rig/waiting.ts';

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { killOnExit, launcher } from '../../processes/process-cluster.ts';
+import { killOnExit, launcher } from '../../processes/launcher.ts';
 import { eventually, waitTimeoutMs } from '../rig/waiting.ts';
 import type { World } from '../world.ts';
 import { callerNames, scope, step, substitute } from './step.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { CommandModel } from '../../../../src/cli/completion/completion-model.ts';
 import { allCommands, modelOf } from '../../../../src/cli/completion/completion-model.ts';
 import { buildProgram } from '../../../../src/cli/program.ts';
-import { cli, testIo } from './run-cli.ts';
+import { cli, testIo } from '../../fixtures/run-cli.ts';
 
 export const folder = join(import.meta.dirname, '../../../../docs/reference');
 

@@ -1,22 +1,11 @@
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { until } from '../../doubles/fake-member.ts';
-import { launcher } from '../../processes/process-cluster.ts';
+import { cleanUp } from '../../fixtures/cleanup.ts';
+import { until } from '../../fixtures/waiting.ts';
+import { killOnExit, launcher } from '../../processes/launcher.ts';
 
-/** Shorter than the test timeout, so that the failure names the awaited text. */
-const saysMsMax = 50_000;
-
-/** Killed when the test process exits, in case a test did not clean up. */
-const living = new Set<ChildProcess>();
-process.on('exit', () => {
-  for (const child of living) child.kill('SIGKILL');
-});
-
-/** `rollcall` in a process of its own, as a user starts it. */
+/** `rollcall` in a process of its own, as a user starts it. It is stopped after its test or file. */
 export class RollcallProcess {
   readonly process: ChildProcess;
   stdout = '';
@@ -34,8 +23,8 @@ export class RollcallProcess {
     this.process.stdout?.on('data', (chunk: Buffer) => (this.stdout += chunk.toString('utf8')));
     this.process.stderr?.on('data', (chunk: Buffer) => (this.stderr += chunk.toString('utf8')));
     this.process.stdin?.end(input);
-    living.add(this.process);
-    this.process.once('exit', () => living.delete(this.process));
+    killOnExit(this.process);
+    cleanUp(() => this.kill());
     this.process.once('close', () => (this.#isClosed = true));
     this.#ended = once(this.process, 'close').then(([code]) => code as number);
   }
@@ -59,7 +48,7 @@ export class RollcallProcess {
       const all = this.stdout + this.stderr;
       return typeof text === 'string' ? all.includes(text) : text.test(all);
     };
-    await until(() => has() || this.#isClosed, `${text}`, saysMsMax);
+    await until(() => has() || this.#isClosed, `${text}`);
     if (!has()) throw new Error(`ended without saying ${text}:\n${this.stdout}${this.stderr}`);
   }
 
@@ -83,33 +72,7 @@ export async function startDev(
   ...more: string[]
 ): Promise<{ readonly process: RollcallProcess; readonly address: string }> {
   const dev = new RollcallProcess(['dev', '--port', String(port), '--output', 'json', ...more]);
-  try {
-    await dev.says(devDocument);
-  } catch (error) {
-    await dev.kill();
-    throw error;
-  }
+  await dev.says(devDocument);
   const { server } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { server: string };
   return { process: dev, address: server };
-}
-
-/** A temporary directory for the files that commands write. */
-export class Scratch {
-  readonly path = mkdtempSync(join(tmpdir(), 'rollcall-cli-'));
-
-  file(name: string): string {
-    return join(this.path, name);
-  }
-
-  read(name: string): string {
-    try {
-      return readFileSync(this.file(name), 'utf8');
-    } catch {
-      return '';
-    }
-  }
-
-  remove(): void {
-    rmSync(this.path, { recursive: true, force: true });
-  }
 }

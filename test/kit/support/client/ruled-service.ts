@@ -8,7 +8,8 @@ import type { Issued } from '../../../../src/server/certificate-authority.ts';
 import { methods } from '../../../../src/client/connection/methods.ts';
 import { type CallerMode, callerModes } from '../../../../src/domain/security/caller-rule.ts';
 import { spiffeIdIn } from '../../../../src/domain/security/spiffe-id.ts';
-import { type Stream, until, v1 } from '../../doubles/fake-member.ts';
+import { type Stream, v1 } from '../../doubles/fake-member.ts';
+import { until } from '../../fixtures/waiting.ts';
 import { idOf, nameOf } from './identities.ts';
 
 interface Script {

@@ -3,8 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync,
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { freePorts, freePortRange } from '../../processes/free-ports.ts';
-import { launcher, waitFor } from '../../processes/process-cluster.ts';
+import { freePorts, freePortRange } from '../../fixtures/free-ports.ts';
+import { until } from '../../fixtures/waiting.ts';
+import { launcher } from '../../processes/launcher.ts';
 import { root } from '../../project/project.ts';
 import { expectGrpcurl } from './grpcurl.ts';
 import type { Step } from './page-blocks.ts';
@@ -141,9 +142,8 @@ export class Reader {
   /** Waits for newly started members to bootstrap their cluster. */
   async #membersServe(): Promise<void> {
     if (!this.#membersAreNew) return;
-    await waitFor('the members to serve', 40_000, async () =>
-      (await this.#start('rollcall status').exitCode()) === 0 ? true : undefined,
-    );
+    await until(async () =>
+      (await this.#start('rollcall status').exitCode()) === 0 ? true : undefined, 'the members to serve', 40_000);
     this.#membersAreNew = false;
   }
 

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { killOnExit, waitFor } from '../../processes/process-cluster.ts';
+import { until } from '../../fixtures/waiting.ts';
+import { killOnExit } from '../../processes/launcher.ts';
 
 /** The timeout per step on a busy machine. On an idle one, a step takes under a second. */
 const stepMs = 40_000;
@@ -38,7 +39,7 @@ export class TerminalCommand {
   /** Waits until the condition is true or the command exits. */
   async until(what: string, holds: () => boolean, timeoutMs = stepMs): Promise<void> {
     try {
-      await waitFor(what, timeoutMs, async () => Promise.resolve(holds() || !this.isRunning ? true : undefined));
+      await until(async () => Promise.resolve(holds() || !this.isRunning ? true : undefined), what, timeoutMs);
     } catch (cause) {
       throw new Error(`\`${this.line}\` has printed:\n${this.output}`, { cause });
     }

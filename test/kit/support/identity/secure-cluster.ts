@@ -1,9 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vi } from 'vitest';
-import { freePortRange } from '../../processes/free-ports.ts';
-import { RollcallProcess, Scratch } from '../cli/rollcall-process.ts';
-import { cli, type CliResult } from '../cli/run-cli.ts';
+import { freePortRange } from '../../fixtures/free-ports.ts';
+import { Scratch } from '../../fixtures/scratch.ts';
+import { RollcallProcess } from '../cli/rollcall-process.ts';
+import { cli, type CliResult } from '../../fixtures/run-cli.ts';
 
 export const waiting = { timeout: 60_000, interval: 200 };
 

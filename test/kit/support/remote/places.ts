@@ -5,9 +5,10 @@ import { must } from '../../../../src/base/assert.ts';
 import { RollcallClient } from '../../../../src/client/client.ts';
 import type { InstanceInput } from '../../../../src/client/types.ts';
 import { runCommand } from '../../processes/command.ts';
-import { freePorts } from '../../processes/free-ports.ts';
-import { planMembers, ProcessCluster } from '../../processes/process-cluster.ts';
-import { makeTls } from '../../processes/tls-cluster.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { Cluster } from '../../cluster/cluster.ts';
+import { planMembers } from '../../cluster/member-plan.ts';
+import { makeTls } from '../../cluster/tls-files.ts';
 
 export const soon = { timeout: 30_000, interval: 50 };
 
@@ -19,7 +20,7 @@ export async function startPlace(name: string, hasTls = false, configuration = '
   const member = { ...must(planned, 'member'), dns };
   const tls = hasTls ? await makeTls(join(directory, 'tls'), [member]) : undefined;
   const lines = `clusterName: ${name}\nauth: {administrators: [anonymous]}\n${tls?.configurations.get('a') ?? ''}`;
-  const cluster = new ProcessCluster({ directory, members: [member], extraConfiguration: configuration + lines });
+  const cluster = new Cluster({ directory, members: [member], configuration: configuration + lines });
   cluster.startAll();
   const address = `127.0.0.1:${member.client}`;
   const client = new RollcallClient({ servers: [address], callTimeoutMs: 30_000 });

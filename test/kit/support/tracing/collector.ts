@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import protobuf from 'protobufjs';
-import { closedPort } from '../../processes/free-ports.ts';
+import { closedPort } from '../../fixtures/free-ports.ts';
 
 /** The fields of OTLP that tests look at. */
 const requestType = protobuf

@@ -1,4 +1,4 @@
-import { slowElections } from '../../processes/process-cluster.ts';
+import { slowElections } from '../../cluster/test-cluster.ts';
 import { startPlace } from '../remote/places.ts';
 import { startBrowser } from './browser.ts';
 import { LargeShop } from './large-shop.ts';

@@ -3,8 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Client, credentials } from '@grpc/grpc-js';
-import { freePorts } from '../../../kit/processes/free-ports.ts';
-import { killOnExit, sleep } from '../../../kit/processes/process-cluster.ts';
+import { freePorts } from '../../../kit/fixtures/free-ports.ts';
+import { sleep } from '../../../kit/fixtures/waiting.ts';
+import { killOnExit } from '../../../kit/processes/launcher.ts';
 import { root } from '../../../kit/project/project.ts';
 import type { CallerName } from './backends.ts';
 

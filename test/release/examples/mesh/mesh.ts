@@ -4,14 +4,16 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../../src/client/client.ts';
 import type { ClientOptions } from '../../../../src/client/client-options.ts';
-import { type MemberPlan, ProcessCluster, waitFor } from '../../../kit/processes/process-cluster.ts';
+import { Cluster } from '../../../kit/cluster/cluster.ts';
+import { type MemberPlan } from '../../../kit/cluster/member-plan.ts';
+import { until } from '../../../kit/fixtures/waiting.ts';
 import { stepMs } from '../timeouts.ts';
 import { Backends } from './backends.ts';
 import { callerNames, Callers } from './callers.ts';
 
 export interface MeshSettings {
   readonly members: readonly MemberPlan[];
-  readonly extraConfiguration?: ReadonlyMap<string, string>;
+  readonly configuration?: ReadonlyMap<string, string>;
   readonly tls?: ClientOptions['tls'];
 }
 
@@ -19,12 +21,12 @@ export interface MeshSettings {
 export class Mesh {
   readonly backends = new Backends();
   readonly directory = mkdtempSync(join(tmpdir(), 'rollcall-mesh-'));
-  cluster!: ProcessCluster;
+  cluster!: Cluster;
   client!: RollcallClient;
   callers!: Callers;
 
   async start({ tls, ...settings }: MeshSettings): Promise<void> {
-    this.cluster = new ProcessCluster({ directory: this.directory, ...settings });
+    this.cluster = new Cluster({ directory: this.directory, ...settings });
     this.client = new RollcallClient({ servers: this.cluster.clientAddresses, tls, callTimeoutMs: stepMs });
     this.callers = new Callers(this.directory, settings.members[0]?.client ?? 0);
     onTestFinished(async () => {
@@ -75,7 +77,7 @@ export class Mesh {
 
   async until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
     try {
-      await waitFor(what, 2 * stepMs, async () => ((await isDone()) ? true : undefined));
+      await until(async () => ((await isDone()) ? true : undefined), what, 2 * stepMs);
     } catch (error) {
       const calls = callerNames.map((name) => `${name}: ${this.backends.callsOf(name).slice(-40).join('')}`);
       const failures = JSON.stringify([...this.callers.failures]);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WaitTimeoutError } from '../../../kit/processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../../kit/fixtures/waiting.ts';
 import { allFaults } from '../../../kit/chaos/faults/all-faults.ts';
 import { type CampaignOptions, runCampaign } from '../../../kit/chaos/run/campaign.ts';
 

@@ -1,5 +1,6 @@
+import type { ChannelCredentials } from '@grpc/grpc-js';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { GrpcCalls } from './grpc-calls.ts';
+import { GrpcCalls } from '../processes/grpc-calls.ts';
 
 export type Status = rollcall.v1.StatusResponse;
 
@@ -14,7 +15,11 @@ export function isConverged(statuses: readonly Status[]): boolean {
 
 /** Asks members for `Cluster.Status`, each over one kept connection. Close it when done. */
 export class StatusClient {
-  readonly #calls = new GrpcCalls();
+  readonly #calls: GrpcCalls;
+
+  constructor(credentials?: ChannelCredentials) {
+    this.#calls = new GrpcCalls(credentials);
+  }
 
   /** Returns undefined if the member does not respond in time. */
   async ask(address: string, timeoutMs: number = 1_000): Promise<Status | undefined> {

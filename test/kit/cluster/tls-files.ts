@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
-import type { MemberPlan } from './process-cluster.ts';
+import type { MemberPlan } from './member-plan.ts';
 
 /** Issues a certificate for a member at 127.0.0.1, and returns its TLS configuration. */
 export async function tlsConfigurationOf(folder: ClusterFolder, { id, client: port }: MemberPlan): Promise<string> {

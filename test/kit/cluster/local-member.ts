@@ -1,0 +1,41 @@
+import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
+import type { Clock } from '../../../src/base/clock.ts';
+import { packageVersion } from '../../../src/cli/package-version.ts';
+import { openLog } from '../../../src/daemon/telemetry/logger.ts';
+import { memberConfigOf } from '../../../src/server/config.ts';
+import { MemberRun } from '../../../src/server/member-run.ts';
+import type { MemberStart, RunningMember } from './cluster.ts';
+
+/** Runs the member of `rollcall serve` in this process, from the sources. */
+export function runLocally(start: MemberStart, clock: Clock): RunningMember {
+  const { configurationFile, environment, flags, id, logFile, nodeFlags, workingDirectory } = start;
+  if (flags.length + nodeFlags.length > 0) throw new Error('only a process takes flags: set `processes: true`');
+  const text = readFileSync(configurationFile, 'utf8');
+  const given = memberConfigOf(text, configurationFile, workingDirectory, environment);
+  // Another thread would not share the clock, and the memory of this process is not the member's.
+  const config = { ...given, consensusThread: false, limits: { ...given.limits, memoryBytes: 'off' as const } };
+  let descriptor: number | undefined = openSync(logFile, 'a');
+  const destination = {
+    droppedLines: 0,
+    write: (line: string) => void (descriptor !== undefined && writeSync(descriptor, line)),
+    close: () => Promise.resolve(),
+  };
+  const log = openLog({ level: config.log.level, format: 'json', memberId: id, clock, destination });
+  const member = new MemberRun(config, { version: packageVersion() }, log, clock);
+  const exited = member.run().then((code) => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+    return { code, signal: null };
+  });
+  return {
+    exited,
+    signal(signal) {
+      if (signal !== 'SIGTERM') throw new Error(`only a process takes ${signal}: set \`processes: true\``);
+      member.onSignal(signal);
+    },
+    async stop() {
+      member.onSignal('SIGTERM');
+      await exited;
+    },
+  };
+}
