@@ -24,6 +24,9 @@ auth: { administrators: [anonymous, 'cert:example'] }`;
 /** The product's default, for tests of a frozen leader or a lost quorum. */
 export const fastElections = 'raft: { electionTicksMin: 10, electionTicksMax: 20 }\n';
 
+/** Undoes the settings for tests, as the checks of a release need. */
+export const productDefaults = `${fastElections}auth: { administrators: [] }\n`;
+
 export interface TestClusterOptions extends Omit<ClusterOptions, 'credentials' | 'directory' | 'members' | 'run'> {
   /** Default 1. */
   readonly size?: number;
