@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock, Timer } from '../../../src/base/clock.ts';
 import { ManualClock } from '../fakes/manual-clock.ts';
-import { eventually } from '../fixtures/waiting.ts';
+import { eventually, until } from '../fixtures/waiting.ts';
 
 const paceMs = 5;
 /** One tick of Raft. */
@@ -56,6 +56,15 @@ export class VirtualClock implements Clock {
       }
     };
     return eventually(attempt);
+  }
+
+  /** Skips ahead until a call or command that waits for a timer has ended. */
+  async advanceDuring<T>(pending: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const settle = (): void => void (isSettled = true);
+    pending.then(settle, settle);
+    await until(() => isSettled || this.advance(250).then(() => isSettled), 'the end of a call');
+    return pending;
   }
 
   /** No timer fires after this. */
