@@ -119,11 +119,12 @@ export class Cluster {
     return this.#running.has(id);
   }
 
-  /** Starts a new member that joins the existing cluster. */
-  join(member: MemberPlan, flags: readonly string[] = []): void {
+  /** Starts a new member that joins the existing cluster, with further `settings` of its own. */
+  join(member: MemberPlan, flags: readonly string[] = [], settings: string = ''): void {
     const others = this.clientAddresses.join(',');
     this.#members.push(member);
     this.#configure(member, [member]);
+    if (settings !== '') this.reconfigure(member.id, settings);
     this.start(member.id, ['--join', others, ...flags]);
   }
 

@@ -1,6 +1,7 @@
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import type { Clock } from '../../../src/base/clock.ts';
 import { packageVersion } from '../../../src/cli/package-version.ts';
+import { JoinRequester } from '../../../src/cli/serve/join-requester.ts';
 import { openLog } from '../../../src/daemon/telemetry/logger.ts';
 import { memberConfigOf } from '../../../src/server/config.ts';
 import { MemberRun } from '../../../src/server/member-run.ts';
@@ -21,8 +22,17 @@ export function runLocally(start: MemberStart, clock: Clock): RunningMember {
     close: () => Promise.resolve(),
   };
   const log = openLog({ level: config.log.level, format: 'json', memberId: id, clock, destination });
-  const member = new MemberRun(config, { version: packageVersion() }, log, clock);
+  // As in `serve`, an empty member joins a cluster that was restored on another one.
+  const servers = config.initialMembers.filter((other) => other.id !== id).map(({ clientAddress }) => clientAddress);
+  const { tls } = config;
+  const client = { clock, tls: tls && { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } };
+  let requester: JoinRequester | undefined;
+  const request = (peerAddress: string) =>
+    (requester ??= new JoinRequester({ servers, learner: false, onTrouble: () => undefined, client })).request(peerAddress);
+  const autoJoin = { learner: false, request, clusters: 'restored' } as const;
+  const member = new MemberRun(config, { version: packageVersion(), autoJoin }, log, clock);
   const exited = member.run().then((code) => {
+    requester?.close();
     if (descriptor !== undefined) closeSync(descriptor);
     descriptor = undefined;
     return { code, signal: null };

@@ -30,6 +30,8 @@ export const productDefaults = `${fastElections}auth: { administrators: [] }\n`;
 export interface TestClusterOptions extends Omit<ClusterOptions, 'credentials' | 'directory' | 'members' | 'run'> {
   /** Default 1. */
   readonly size?: number;
+  /** Instead of `size`, for other ids or existing configuration files. */
+  readonly members?: readonly MemberPlan[];
   /** Runs `dist/` in child processes, which a test can signal. Default: in this process, on `clock`. */
   readonly processes?: boolean;
   /** Gives certificates to the members, and to the client `cert:example`. */
@@ -49,7 +51,7 @@ export async function planCluster(options: TestClusterOptions = {}): Promise<Tes
   const { configuration = '', processes = false, size = 1 } = options;
   const scratch = new Scratch();
   const withDns = async (plan: MemberPlan): Promise<MemberPlan> => ({ ...plan, dns: await closedPort() });
-  const members = await Promise.all((await planMembers(size, true)).map(withDns));
+  const members = options.members ?? (await Promise.all((await planMembers(size, true)).map(withDns)));
   const tls = options.tls === true ? await makeTls(scratch.file('tls'), members) : undefined;
   const settingsOf = (id: string): string =>
     mergeSettings(
