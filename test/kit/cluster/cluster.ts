@@ -249,7 +249,11 @@ export class Cluster {
   protected async pass(): Promise<void> {}
 
   /** Adds the end of each log to a timeout error, because the logs are deleted before anyone reads the report. */
-  async #waitFor<T>(what: string, timeoutMs: number | undefined, look: () => Promise<T | false | undefined>): Promise<T> {
+  async #waitFor<T>(
+    what: string,
+    timeoutMs: number | undefined,
+    look: () => Promise<T | false | undefined>,
+  ): Promise<T> {
     try {
       return await until(async () => (await look()) || this.pass().then(() => undefined), what, timeoutMs);
     } catch (error) {

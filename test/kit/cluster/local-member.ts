@@ -28,7 +28,9 @@ export function runLocally(start: MemberStart, clock: Clock): RunningMember {
   const client = { clock, tls: tls && { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } };
   let requester: JoinRequester | undefined;
   const request = (peerAddress: string) =>
-    (requester ??= new JoinRequester({ servers, learner: false, onTrouble: () => undefined, client })).request(peerAddress);
+    (requester ??= new JoinRequester({ servers, learner: false, onTrouble: () => undefined, client })).request(
+      peerAddress,
+    );
   const autoJoin = { learner: false, request, clusters: 'restored' } as const;
   const member = new MemberRun(config, { version: packageVersion(), autoJoin }, log, clock);
   const exited = member.run().then((code) => {
@@ -45,7 +47,8 @@ export function runLocally(start: MemberStart, clock: Clock): RunningMember {
     },
     async stop() {
       member.onSignal('SIGTERM');
-      await exited;
+      if ((await exited).code !== 0)
+        throw new Error(`member ${id} did not stop cleanly:\n${readFileSync(logFile, 'utf8')}`);
     },
   };
 }

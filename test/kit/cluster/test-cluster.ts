@@ -75,7 +75,8 @@ export class TestCluster extends Cluster {
   readonly #clock: VirtualClock | undefined;
 
   constructor(options: ClusterOptions, scratch: Scratch, tls?: ClientEnvironment, clock?: VirtualClock) {
-    const files = tls && [tls.ROLLCALL_CA, tls.ROLLCALL_KEY, tls.ROLLCALL_CERTIFICATE].map((file) => readFileSync(file));
+    const files =
+      tls && [tls.ROLLCALL_CA, tls.ROLLCALL_KEY, tls.ROLLCALL_CERTIFICATE].map((file) => readFileSync(file));
     super({ ...options, ...(files && { credentials: credentials.createSsl(files[0], files[1], files[2]) }) });
     this.scratch = scratch;
     this.#tls = tls;
@@ -140,8 +141,15 @@ export class TestCluster extends Cluster {
   /** Like `cli`, for a command that must succeed. Resolves with its standard output. */
   async must(command: string | readonly string[], stdin?: string): Promise<string> {
     const { exitCode, stderr, stdout } = await this.cli(command, stdin);
-    if (exitCode !== 0) throw new Error(`rollcall ${[command].flat().join(' ')} exited with ${exitCode}\n${stdout}${stderr}`);
+    if (exitCode !== 0)
+      throw new Error(`rollcall ${[command].flat().join(' ')} exited with ${exitCode}\n${stdout}${stderr}`);
     return stdout;
+  }
+
+  /** Skips the seconds in which the leader looks for a successor among members that are stopping too. */
+  override async stop(graceMs: number = 1_000): Promise<void> {
+    const hasPeers = this.members.filter(({ id }) => this.isRunning(id)).length > 1;
+    await Promise.all([super.stop(graceMs), hasPeers && this.#clock?.advance(5_000)]);
   }
 
   protected override async pass(): Promise<void> {
