@@ -59,11 +59,11 @@ export class VirtualClock implements Clock {
   }
 
   /** Skips ahead until a call or command that waits for a timer has ended. */
-  async advanceDuring<T>(pending: Promise<T>): Promise<T> {
+  async advanceDuring<T>(pending: Promise<T>, everyMs: number = 250): Promise<T> {
     let isSettled = false;
     const settle = (): void => void (isSettled = true);
     pending.then(settle, settle);
-    await until(() => isSettled || this.advance(250).then(() => isSettled), 'the end of a call');
+    await until(() => isSettled || this.advance(everyMs).then(() => isSettled), 'the end of a call');
     return pending;
   }
 
