@@ -80,7 +80,7 @@ export function watchForSuccessor(options: SuccessorOptions): void {
     next();
   };
   const next = (): void => {
-    clock.setTimer(electionTimeoutMs, () => void tick());
+    clock.setTimer(electionTimeoutMs, () => void tick(), { unref: true });
   };
   next();
 }
