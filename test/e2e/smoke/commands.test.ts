@@ -8,23 +8,19 @@ import { ClientError } from '../../../src/client/client-error.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 import { cli, startCli } from '../../kit/fixtures/run-cli.ts';
 
-const members: FakeMember[] = [];
-
 async function member(behaviour: Behaviour): Promise<FakeMember> {
   const started = await FakeMember.start(behaviour);
-  members.push(started);
+  cleanUp(() => started.kill());
   vi.stubEnv('ROLLCALL_SERVER', started.address);
   return started;
 }
 
-afterEach(() => {
-  vi.unstubAllEnvs();
-  for (const started of members.splice(0)) started.kill();
-});
+afterEach(() => void vi.unstubAllEnvs());
 
 const web = ['register', 'web', '--id', 'web-1', '--endpoint', 'main=http://10.0.0.7:80'] as const;
 const header = { revision: 9, member: 'a' };
@@ -185,7 +181,8 @@ describe('the command line', () => {
     }
   });
 
-  it('explains a slow response once, and only in human-readable output', async () => {
+  // These three wait for seconds. They name their members, since they share the environment.
+  it.concurrent('explains a slow response once, and only in human-readable output', async () => {
     const silent = await deadAddress();
     const isTold = (): boolean => told.stderr().includes('no answer yet');
     let asked = 0;
@@ -193,7 +190,7 @@ describe('the command line', () => {
     const rejection = { reason: 'NOT_SERVING', retryAfterMs: 100 } as const;
     // Both keep running for a while after the message.
     const { address } = await member({ unary: () => (isTold() && asked++ > 6 ? response : rejection) });
-    const quiet = startCli('discover', 'web', '--timeout', '1m', '--output', 'json');
+    const quiet = startCli('discover', 'web', '--timeout', '1m', '--output', 'json', '--server', address);
     const told = startCli('discover', 'web', '--timeout', '1m', '--server', `${silent},${address}`);
     expect([await quiet.exitCode, await told.exitCode]).toEqual([exitCodes.ok, exitCodes.ok]);
     const lines = told.stderr().split('\n');
@@ -201,6 +198,42 @@ describe('the command line', () => {
       expect.stringMatching(new RegExp(`^no answer yet: ${address}: .*NOT_SERVING; retrying$`)),
     ]);
     expect(quiet.stderr()).toBe('');
+  });
+
+  it.concurrent('reports a lost member once, and says on exit that the instance will expire', async () => {
+    const a = await member({
+      session: (stream) =>
+        stream.on('data', (bytes: Buffer) => {
+          const { open, write } = v1.SessionRequest.decode(bytes);
+          const send = (response: rollcall.v1.SessionResponse.$Properties): void =>
+            void stream.write(Buffer.from(v1.SessionResponse.encode(response).finish()));
+          if (open) send({ opened: { header, sessionId: 3, ttlMs: open.ttlMs ?? 0 } });
+          if (write) send({ written: { header, sequence: 1, results: [{ status: 1, incarnation: 9 }] } });
+        }),
+    });
+    const other = await deadAddress();
+    const run = startCli(...web, '--ttl', '10s', '--keep-alive', '--server', `${a.address},${other}`);
+    await until(() => run.stdout().includes('registered web/web-1: incarnation 9'), 'it is registered');
+    a.kill();
+    await until(() => run.stderr().includes('; retrying\n'), 'the member is missed');
+    run.interrupt();
+    expect(await run.exitCode).toBe(exitCodes.unavailable);
+    expect(run.stderr().split('; retrying')).toHaveLength(2);
+    expect(run.stderr()).toMatch(
+      /error: could not deregister web\/web-1: .+\nnext: nothing to do: .* within 10s, because .*\n$/,
+    );
+    const away = await cli(...web, '--persistent', '--server', `${other},${await deadAddress()}`);
+    expect(away.stderr).toMatch(/^error: .*ECONNREFUSED .*; nor to the other address\n/);
+  });
+
+  it.concurrent('explains once why a watch has produced no output', async () => {
+    const { address } = await member({
+      watch: (stream, self) =>
+        void stream.once('data', () => self.endStreams({ reason: 'NOT_SERVING', retryAfterMs: 100 })),
+    });
+    const run = startCli('watch', 'web', '--timeout', '4s', '--server', address);
+    expect(await run.exitCode).toBe(exitCodes.unavailable);
+    expect(run.stderr()).toMatch(new RegExp(`^no answer yet: ${address}: .*; retrying\nerror: .*\nnext: .*\n$`));
   });
 
   it('fails immediately if nothing is listening', async () => {
@@ -306,32 +339,6 @@ describe('the command line', () => {
     );
   });
 
-  it('reports a lost member once, and says on exit that the instance will expire', async () => {
-    const a = await member({
-      session: (stream) =>
-        stream.on('data', (bytes: Buffer) => {
-          const { open, write } = v1.SessionRequest.decode(bytes);
-          const send = (response: rollcall.v1.SessionResponse.$Properties): void =>
-            void stream.write(Buffer.from(v1.SessionResponse.encode(response).finish()));
-          if (open) send({ opened: { header, sessionId: 3, ttlMs: open.ttlMs ?? 0 } });
-          if (write) send({ written: { header, sequence: 1, results: [{ status: 1, incarnation: 9 }] } });
-        }),
-    });
-    const other = await deadAddress();
-    const run = startCli(...web, '--ttl', '10s', '--keep-alive', '--server', `${a.address},${other}`);
-    await until(() => run.stdout().includes('registered web/web-1: incarnation 9'), 'it is registered', 50_000);
-    a.kill();
-    await until(() => run.stderr().includes('; retrying\n'), 'the member is missed', 50_000);
-    run.interrupt();
-    expect(await run.exitCode).toBe(exitCodes.unavailable);
-    expect(run.stderr().split('; retrying')).toHaveLength(2);
-    expect(run.stderr()).toMatch(
-      /error: could not deregister web\/web-1: .+\nnext: nothing to do: .* within 10s, because .*\n$/,
-    );
-    const away = await cli(...web, '--persistent', '--server', `${other},${await deadAddress()}`);
-    expect(away.stderr).toMatch(/^error: .*ECONNREFUSED .*; nor to the other address\n/);
-  });
-
   it("reports a problem with the member's address, and omits advice that it already follows", () => {
     const text = (message: string, address?: string) =>
       failureSummary(new ClientError('UNAVAILABLE', 'NOT_SERVING', message, { address }));
@@ -346,16 +353,6 @@ describe('the command line', () => {
     const { exitCode, stderr } = await cli('apply', '-f', 'there-is-no-such-file.yaml');
     expect(exitCode).toBe(exitCodes.usage);
     expect(stderr).toBe('error: there-is-no-such-file.yaml does not exist\nnext: name a file that can be read\n');
-  });
-
-  it('explains once why a watch has produced no output', async () => {
-    const { address } = await member({
-      watch: (stream, self) =>
-        void stream.once('data', () => self.endStreams({ reason: 'NOT_SERVING', retryAfterMs: 100 })),
-    });
-    const run = startCli('watch', 'web', '--timeout', '4s');
-    expect(await run.exitCode).toBe(exitCodes.unavailable);
-    expect(run.stderr()).toMatch(new RegExp(`^no answer yet: ${address}: .*; retrying\nerror: .*\nnext: .*\n$`));
   });
 
   it('ignores a stream error after all requested data has arrived', async () => {
@@ -406,7 +403,7 @@ describe('the command line', () => {
           members: named(),
         }),
     });
-    members.push(b);
+    cleanUp(() => b.kill());
     const a = await member({
       unary: () =>
         v1.StatusResponse.encode({ memberId: 'a', clusterId: 'x', role: 1, stateHash: hash, members: named() }),

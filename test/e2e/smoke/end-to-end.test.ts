@@ -1,12 +1,8 @@
 // Checks the guarantees of every method on each of three real members, over their public ports.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { slowElections } from '../../kit/cluster/test-cluster.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { until, waitTimeoutMs } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { WatchReader } from '../server/registry-caller.ts';
@@ -18,34 +14,20 @@ const ids = ['a', 'b', 'c'] as const;
 /** In specs, request ids and reasons of every test; must not be found in logs, metrics or health. */
 const canary = 'canary-7f3a';
 
-let directory: string;
-let cluster: Cluster;
-let callers: Map<string, RegistryCaller> | undefined;
-let readers: WatchReader[] | undefined;
-let leader: string;
-let takeover: Awaited<ReturnType<typeof takeOver>>;
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-end-to-end-'));
-  // Log as much as possible: at 1 ms, every call and flush counts as slow.
-  const configuration = `${slowElections}log:\n  level: debug\n  slowMs: 1\n`;
-  cluster = new Cluster({ directory, members: await planMembers(3), configuration });
-  cluster.startAll();
-  leader = await cluster.leader(50_000);
-  callers = new Map(cluster.members.map(({ id, client }) => [id, new RegistryCaller(`127.0.0.1:${client}`)]));
-  readers = [];
-  takeover = await takeOver();
-});
-
-afterAll(async () => {
-  for (const reader of readers ?? []) reader.cancel();
-  for (const caller of callers?.values() ?? []) caller.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+// Log as much as possible: at 1 ms, every call and flush counts as slow.
+const cluster = await startCluster({ size: 3, processes: true, configuration: 'log: { level: debug, slowMs: 1 }' });
+const leader = await cluster.leader();
+const callers = new Map<string, RegistryCaller>(ids.map((id) => [id, new RegistryCaller(cluster.addressOf(id))]));
+for (const caller of callers.values()) cleanUp(() => caller.close());
+const takeover = await takeOver();
+/** Members wait for a revision for an election timeout, which passes while the first tests run. */
+const tooEarly = ids.map((id) => ({
+  read: reasonOf(at(id).discover({ service: 'taken', minRevision: 1_000_000 })),
+  watch: watchAt(id).create({ watchId: 1, service: 'taken', resumeRevision: 1_000_000 }),
+}));
 
 function at(id: string): RegistryCaller {
-  return must(callers?.get(id), id);
+  return must(callers.get(id), id);
 }
 
 /** The member after `id`, so that a write on one member is read from another. */
@@ -55,7 +37,7 @@ function other(id: string): RegistryCaller {
 
 function watchAt(id: string): WatchReader {
   const reader = at(id).watch();
-  must(readers, 'readers of this file').push(reader);
+  cleanUp(() => reader.cancel());
   return reader;
 }
 
@@ -155,9 +137,6 @@ describe.each(ids)('member %s', (id) => {
     const old = await member.discover({ service: name, consistency: stale, minRevision });
     expect(old.instances.map(({ spec: one }) => one?.id)).toEqual(['i1', 'i2', 'i3']);
     expect(old.header).toMatchObject({ consistency: stale, member: id });
-    expect(await reasonOf(member.discover({ service: name, minRevision: minRevision + 1_000_000 }))).toBe(
-      'MEMBER_BEHIND',
-    );
     expect(await member.discover({ service: `nothing-${id}` })).toMatchObject({ known: false, instances: [] });
     const first = await member.discover({ service: name, pageSize: 2 });
     expect(first.instances.length).toBe(2);
@@ -190,7 +169,7 @@ describe.each(ids)('member %s', (id) => {
     reader.stop(4);
     reader.stop(2);
     expect((await reader.sent(2, 3)).at(-1)).toBe('ended');
-    await until(async () => (reader.lines(4).at(-1) === 'ended' ? true : undefined), 'the end of watch 4');
+    await until(() => reader.lines(4).at(-1) === 'ended', 'the end of watch 4');
     await other(id).register({ instance: spec(one, 'k'), persistent: true });
     expect((await reader.sent(1, 3)).at(-1)).toBe('delta +k');
     for (const watchId of [1, 2, 4]) expect(reader.breaks(watchId)).toEqual([]);
@@ -200,7 +179,7 @@ describe.each(ids)('member %s', (id) => {
     await other(id).deregister({ key: { service: one, id: 'k' } });
     expect(await plain.sent(1, 2)).toEqual(['snapshot +k', 'delta -k DEREGISTERED']);
     const once = watchAt(id).create({ watchId: 1, service: two, once: true }).halfClose();
-    await until(async () => once.code, 'the end of the stream');
+    await until(() => once.code, 'the end of the stream');
     expect([once.code, once.lines(1)]).toEqual([0, ['snapshot +j', 'ended']]);
   });
 
@@ -214,17 +193,15 @@ describe.each(ids)('member %s', (id) => {
     await at(id).register({ instance: spec(name, 'j'), persistent: true });
     await at(id).deregister({ key: { service: name, id: 'i' } });
     const reader = other(id).watch().create({ watchId: 1, service: name, resumeRevision });
-    must(readers, 'readers of this file').push(reader);
-    await until(async () => (reader.lines(1).join(' ').includes('-i') ? true : undefined), 'what was missed');
+    cleanUp(() => reader.cancel());
+    await until(() => reader.lines(1).join(' ').includes('-i'), 'what was missed');
     const lines = reader.lines(1).join(' ').replaceAll('delta ', '');
     expect(lines).toBe('+j -i DEREGISTERED');
     expect([reader.of(1)[0]?.fromRevision, reader.breaks(1)]).toEqual([resumeRevision, []]);
-    const future = watchAt(id).create({ watchId: 1, service: name, resumeRevision: resumeRevision + 1_000_000 });
-    expect(await future.sent(1, 1)).toEqual(['ended MEMBER_BEHIND']);
   });
 
   it('serves status, health, reflection and metrics', async () => {
-    const status = must(await cluster.statusOf(id, 10_000), 'a status');
+    const status = must(await cluster.statusOf(id, waitTimeoutMs), 'a status');
     expect(status).toMatchObject({ memberId: id, leaderId: leader, fenced: false, boot: 1 });
     expect(status.members.map(({ memberId, reachable }) => [memberId, reachable])).toEqual(
       ids.map((one) => [one, true]),
@@ -240,13 +217,9 @@ describe.each(ids)('member %s', (id) => {
     const symbol = Buffer.concat([Buffer.from([0x22, name.length]), name]);
     const file = await raw.unary('/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', symbol);
     expect(file.includes('InstanceSpec')).toBe(true);
-    const { http } = must(
-      cluster.members.find((one) => one.id === id),
-      'member',
-    );
-    const health = await fetch(`http://127.0.0.1:${http}/healthz`);
+    const health = await fetch(`${cluster.httpOf(id)}/healthz`);
     expect([health.status, await health.json()]).toMatchObject([200, { status: 'serving', member: id, leader }]);
-    const metrics = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
+    const metrics = await (await fetch(`${cluster.httpOf(id)}/metrics`)).text();
     expect(metrics).toMatch(/rollcall_grpc_calls_total\{method="Register",code="OK"\} [1-9]/);
   });
 });
@@ -296,8 +269,10 @@ describe('across members', () => {
   it('an instance that was taken over survives the expiry of its old lease', async () => {
     const { reader, taken } = takeover;
     expect(taken.replaced).toBe(true);
-    await until(async () =>
-      reader.lines(1).some((line) => line.includes('-stays-behind LEASE_EXPIRED')) ? true : undefined, 'the end of the old lease');
+    await until(
+      () => reader.lines(1).some((line) => line.includes('-stays-behind LEASE_EXPIRED')),
+      'the end of the old lease',
+    );
     for (const id of ids) expect(await found(at(id), 'taken')).toEqual(['moved']);
     expect(reader.lines(1).some((line) => line.includes('-moved'))).toBe(false);
     // It also survives revocation. A lease created with an instance ends with that instance.
@@ -310,11 +285,17 @@ describe('across members', () => {
     expect(reader.breaks(1)).toEqual([]);
   });
 
+  it('each member rejects a read and a watch at a revision that it has not reached', async () => {
+    for (const { read, watch } of tooEarly) {
+      expect([await read, await watch.sent(1, 1)]).toEqual(['MEMBER_BEHIND', ['ended MEMBER_BEHIND']]);
+    }
+  });
+
   it('all members converge and leak no client data', async () => {
-    const statuses = [...(await cluster.converged(50_000)).values()];
+    const statuses = [...(await cluster.converged()).values()];
     expect(new Set(statuses.map(({ stateHash }) => stateHash)).size).toBe(1);
-    for (const { id, http } of cluster.members) {
-      const log = readFileSync(cluster.logFileOf(id), 'utf8');
+    for (const id of ids) {
+      const log = cluster.logOf(id);
       expect(log).toMatch(/a slow call/);
       expect(log).not.toContain(canary);
       const lines = log
@@ -324,7 +305,7 @@ describe('across members', () => {
       expect(lines.filter(({ level }) => level === 'error' || level === 'fatal')).toEqual([]);
       expect(lines.some(({ event }) => event === 'role')).toBe(true);
       for (const path of ['/metrics', '/healthz']) {
-        expect(await (await fetch(`http://127.0.0.1:${http}${path}`)).text()).not.toContain(canary);
+        expect(await (await fetch(`${cluster.httpOf(id)}${path}`)).text()).not.toContain(canary);
       }
     }
   });
