@@ -61,9 +61,5 @@ it.concurrent('the jq examples in the JSON reference work', async (context) => {
 it('the TypeScript of the pages compiles', async () => {
   const programs = pages.flatMap((path) => blocksOf(readText(path)).filter(({ language }) => language === 'ts'));
   const reader = await Reader.of('');
-  try {
-    expect(reader.compile(programs.map(({ text }) => text))).toBe('');
-  } finally {
-    await reader.leave();
-  }
+  expect(reader.compile(programs.map(({ text }) => text))).toBe('');
 });

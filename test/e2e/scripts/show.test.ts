@@ -1,12 +1,12 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { isAlive, readRunRecord } from '../../../scripts/demo/run-record.ts';
 import { steps } from '../../../scripts/demo/steps.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
 /** One run of scripts/demo/demo.ts and what it has printed so far. */
@@ -28,6 +28,10 @@ class ShowProcess {
         this.output += text;
       });
     }
+    cleanUp(() => {
+      this.signal('SIGTERM');
+      return this.#ended;
+    });
   }
 
   /** The pids of all processes that the demo reported starting. */
@@ -39,50 +43,16 @@ class ShowProcess {
     return this.#ended;
   }
 
-  async printed(text: string, timeoutMs: number): Promise<void> {
-    const look = (): Promise<true | undefined> => Promise.resolve(this.output.includes(text) ? true : undefined);
-    try {
-      await until(look, `"${text}"`);
-    } catch (error) {
-      throw new Error(`printed so far: ${this.output}`, { cause: error });
-    }
-  }
-
   signal(signal: NodeJS.Signals): void {
     this.#child.kill(signal);
-  }
-
-  /** Ends the run whatever state it is in. */
-  async dispose(): Promise<void> {
-    this.signal('SIGTERM');
-    await this.#ended;
   }
 }
 
 describe('npm start', () => {
   let directory: string;
-  const runs: ShowProcess[] = [];
+  beforeEach(() => void (directory = new Scratch().path));
 
-  beforeAll(() => {
-    if (existsSync(join(root, 'dist/cli/launcher.cjs'))) return;
-    const built = spawnSync(process.execPath, ['--import', 'tsx', 'scripts/build/build.ts'], { cwd: root });
-    if (built.status !== 0) throw new Error(`scripts/build/build.ts: ${String(built.stderr)}`);
-  });
-
-  beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-show-'));
-  });
-
-  afterEach(async () => {
-    await Promise.all(runs.splice(0).map((run) => run.dispose()));
-    rmSync(directory, { recursive: true, force: true });
-  });
-
-  function show(...args: string[]): ShowProcess {
-    const run = new ShowProcess(['--directory', directory, ...args]);
-    runs.push(run);
-    return run;
-  }
+  const show = (...args: string[]) => new ShowProcess(['--directory', directory, ...args]);
 
   function expectNobodyLeft(run: ShowProcess, processes: number): void {
     expect(run.output).toContain(`${processes} processes were started, none is left`);
@@ -92,7 +62,7 @@ describe('npm start', () => {
 
   it('runs every step on the data of an interrupted run, and leaves nothing running', async () => {
     const first = show();
-    await first.printed('registered through', 100_000);
+    await expect.poll(() => first.output).toContain('registered through');
     const started = readRunRecord(join(directory, 'show.json'))?.processes ?? [];
     expect(started).toHaveLength(9);
     const ended = started.filter(({ pid }) => !isAlive(pid));

@@ -1,14 +1,12 @@
 // Runs the packaged test kit from dist/ in user programs.
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { readdirSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
 /** For the temporary files of the programs. */
-const folder = mkdtempSync(join(tmpdir(), 'rollcall-programs-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = new Scratch().path;
 
 const program = `
   const registry = await startRegistry();
@@ -65,7 +63,7 @@ it('a registry that cannot write drops its connections, and stop reports why', (
     if (data === undefined) throw new Error('the registry has no data');
     rmSync(${JSON.stringify(folder)} + '/' + data + '/log', { recursive: true });
     // The writes before the failure must not time out on a busy machine.
-    const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 15_000 });
+    const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 15_000, failFast: true });
     const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
     let code;
     // The log rolls over to its next file after 4 MiB.

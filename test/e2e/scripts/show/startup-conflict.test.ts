@@ -1,37 +1,27 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { type Home, homeAt } from '../../../../scripts/demo/home.ts';
 import { findStartupConflict } from '../../../../scripts/demo/startup-conflict.ts';
 import { isAlive, readRunRecord, removeRunRecord, writeRunRecord } from '../../../../scripts/demo/run-record.ts';
+import { cleanUp } from '../../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
+import { listen } from '../../../kit/fixtures/servers.ts';
 
-let directory: string;
 let home: Home;
-let child: ChildProcess | undefined;
-let server: Server | undefined;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-refusal-'));
-  home = await homeAt(directory);
-});
-
-afterEach(async () => {
-  child?.kill('SIGKILL');
-  child = undefined;
-  await new Promise((resolve) => (server === undefined ? resolve(undefined) : server.close(resolve)));
-  server = undefined;
-  rmSync(directory, { recursive: true, force: true });
+  home = await homeAt(new Scratch().path);
 });
 
 /** A process whose command line looks like a member's, until it is killed. */
 async function startLookalike(): Promise<number> {
   const code = "process.stdout.write('here'); setInterval(() => undefined, 1_000)";
-  child = spawn(process.execPath, ['-e', code, 'launcher.cjs'], { stdio: ['ignore', 'pipe', 'ignore'] });
-  if (child.stdout !== null) await once(child.stdout, 'data');
+  const child = spawn(process.execPath, ['-e', code, 'launcher.cjs'], { stdio: ['ignore', 'pipe', 'ignore'] });
+  cleanUp(() => child.kill('SIGKILL'));
+  await once(child.stdout, 'data');
   return child.pid ?? 0;
 }
 
@@ -49,8 +39,7 @@ describe('startup conflicts', () => {
 
   it('reports each port in use, the member that needs it, and the fix', async () => {
     const port = home.plans[1]?.peer ?? 0;
-    server = createServer().listen(port, '127.0.0.1');
-    await once(server, 'listening');
+    await listen(createServer(), port);
     const lines = (await findStartupConflict(home)) ?? [];
     expect(lines[0]).toBe(`127.0.0.1:${port}, which member b needs for peers, is taken by another process.`);
     expect(lines.join('\n')).toMatch(new RegExp(`sport = :${port}[^]*npm start -- --directory DIR`));

@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { hostname, tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { freePorts, freePortRange } from '../../fixtures/free-ports.ts';
+import { Scratch } from '../../fixtures/scratch.ts';
 import { until } from '../../fixtures/waiting.ts';
 import { launcher } from '../../processes/launcher.ts';
 import { root } from '../../project/project.ts';
@@ -21,7 +22,7 @@ export const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop st
 
 /** Runs a page's commands in a separate directory. Replaces the page's ports, which may be in use, with free ones. */
 export class Reader {
-  readonly #directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
+  readonly #directory = new Scratch().path;
   readonly #ports = new Map<string, string>();
   readonly #commands: TerminalCommand[] = [];
   #programs = 0;
@@ -103,10 +104,10 @@ export class Reader {
     return `${run.stdout}${run.stderr}`;
   }
 
-  /** Stops running commands with Ctrl-C, newest first, so that services stop before members. */
+  /** Stops running commands with Ctrl-C. The members come last, so that services can deregister. */
   async leave(): Promise<void> {
-    for (const command of this.#commands.reverse()) await command.end();
-    rmSync(this.#directory, { recursive: true, force: true });
+    const services = this.#commands.filter(({ line }) => !/\brollcall (?:dev|serve)\b/.test(line));
+    for (const commands of [services, this.#commands]) await Promise.all(commands.map((command) => command.end()));
   }
 
   #start(line: string): TerminalCommand {
@@ -142,8 +143,7 @@ export class Reader {
   /** Waits for newly started members to bootstrap their cluster. */
   async #membersServe(): Promise<void> {
     if (!this.#membersAreNew) return;
-    await until(async () =>
-      (await this.#start('rollcall status').exitCode()) === 0 ? true : undefined, 'the members to serve', 40_000);
+    await until(async () => (await this.#start('rollcall status').exitCode()) === 0, 'the members to serve');
     this.#membersAreNew = false;
   }
 

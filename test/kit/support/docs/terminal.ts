@@ -3,8 +3,6 @@ import { once } from 'node:events';
 import { until } from '../../fixtures/waiting.ts';
 import { killOnExit } from '../../processes/launcher.ts';
 
-/** The timeout per step on a busy machine. On an idle one, a step takes under a second. */
-const stepMs = 40_000;
 const graceMs = 15_000;
 
 export function isInstalled(program: string): boolean {
@@ -37,9 +35,9 @@ export class TerminalCommand {
   }
 
   /** Waits until the condition is true or the command exits. */
-  async until(what: string, holds: () => boolean, timeoutMs = stepMs): Promise<void> {
+  async until(what: string, holds: () => boolean, timeoutMs?: number): Promise<void> {
     try {
-      await until(async () => Promise.resolve(holds() || !this.isRunning ? true : undefined), what, timeoutMs);
+      await until(() => holds() || !this.isRunning, what, timeoutMs);
     } catch (cause) {
       throw new Error(`\`${this.line}\` has printed:\n${this.output}`, { cause });
     }
