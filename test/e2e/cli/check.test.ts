@@ -1,37 +1,17 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { createServer as createTcpServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
 import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  for (const close of closing.splice(0)) close();
-});
-
-async function http(respond: (path: string) => number | undefined): Promise<string> {
-  const server = createServer(({ url = '' }, response) => {
-    const code = respond(url);
-    if (code !== undefined) response.writeHead(code).end('well');
-  });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  closing.push(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-const check = (text: string, timeoutMs = 5_000): Promise<string | undefined> => runCheck(parseCheck(text), timeoutMs);
+const check = (text: string, timeoutMs = 60_000): Promise<string | undefined> => runCheck(parseCheck(text), timeoutMs);
 
 describe('checks', () => {
   it.each([
@@ -68,7 +48,10 @@ describe('checks', () => {
       '/e': 400,
       '/f': 503,
     };
-    const address = await http((path) => codes[path]);
+    const port = await serveHttp(
+      ({ url = '' }, response) => url in codes && response.writeHead(codes[url] ?? 0).end('well'),
+    );
+    const address = `127.0.0.1:${port}`;
     const told = await Promise.all(Object.keys(codes).map((path) => check(`http://${address}${path}`)));
     expect(told.slice(0, 4)).toEqual([undefined, undefined, undefined, undefined]);
     expect(told.slice(4)).toEqual([`http://${address}/e answers 400`, `http://${address}/f answers 503`]);
@@ -77,10 +60,7 @@ describe('checks', () => {
   });
 
   it('passes a TCP check if it connects', async () => {
-    const server = createTcpServer().listen(0, '127.0.0.1');
-    closing.push(() => server.close());
-    await new Promise((resolve) => server.once('listening', resolve));
-    const { port } = server.address() as AddressInfo;
+    const port = await listen(createServer());
     expect(await check(`tcp://127.0.0.1:${port}`)).toBeUndefined();
     expect(await check(`tcp://${await deadAddress()}`)).toMatch(/ECONNREFUSED/);
   });
@@ -90,7 +70,7 @@ describe('checks', () => {
     const server = new Server();
     server.addService(health.definition, health.implementation);
     health.setServing(true);
-    closing.push(() => server.forceShutdown());
+    cleanUp(() => server.forceShutdown());
     const port = await new Promise<number>((resolve, reject) =>
       server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
         error === null ? resolve(bound) : reject(error),
@@ -123,28 +103,23 @@ describe('a script check', () => {
   });
 
   it('is killed with its descendants on timeout or abort', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'rollcall-check-'));
-    const pid = join(folder, 'pid');
+    const scratch = new Scratch();
+    const pid = scratch.file('pid');
     const text = `sleep 30 & echo $! > ${pid}; wait`;
     // It may not have been reaped yet.
     const isGone = (): boolean =>
-      /^(?:Z.*)?$/.test(
-        spawnSync('ps', ['-o', 'stat=', '-p', readFileSync(pid, 'utf8').trim()])
-          .stdout.toString()
-          .trim(),
-      );
-    const late = script(text, 1_000);
+      /^(?:Z.*\n)?$/.test(String(spawnSync('ps', ['-o', 'stat=', '-p', scratch.read('pid').trim()]).stdout));
+    const late = script(text, 100);
     // Blocks, so that the timeout cannot kill the script before it has a descendant.
     spawnSync('sh', ['-c', 'until [ -s "$0" ]; do sleep 0.05; done', pid], { timeout: 50_000 });
-    expect(await late).toBe(`${text} does not end within 1000 ms`);
+    expect(await late).toBe(`${text} does not end within 100 ms`);
     await until(isGone, 'the process is gone');
     const ending = new AbortController();
     rmSync(pid);
     const running = script(text, 30_000, ending.signal);
-    await until(() => existsSync(pid) && readFileSync(pid, 'utf8') !== '', 'it runs');
+    await until(() => scratch.read('pid') !== '', 'it runs');
     ending.abort();
     expect(await running).toBe(`${text} was stopped`);
     await until(isGone, 'the process is gone');
-    rmSync(folder, { recursive: true });
   });
 });

@@ -1,17 +1,19 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { storeLogin } from '../../../src/cli/access/stored-login.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { commands } from '../../kit/support/cli/reference-pages.ts';
 import { cli, testIo } from '../../kit/fixtures/run-cli.ts';
+import { isInstalled } from '../../kit/support/docs/terminal.ts';
 
 type Shell = 'bash' | 'zsh' | 'fish';
 
@@ -41,55 +43,41 @@ function symlinkTo(into: string, program: string): void {
   if (!existsSync(link)) symlinkSync(path, link);
 }
 
-function isThere(shell: Shell): boolean {
-  return spawnSync(shell, ['--version']).status === 0;
+const directory = new Scratch().path;
+writeFileSync(join(directory, 'rollcall'), `#!/bin/sh\nexec '${process.execPath}' '${launcher}' "$@"\n`, {
+  mode: 0o755,
+});
+for (const shell of ['bash', 'zsh', 'fish'] as const) {
+  const { stdout } = await cli('completion', shell);
+  writeFileSync(join(directory, shell), stdout);
 }
+const member = await FakeMember.start({
+  unary: (method, request) => {
+    if (method === 'listConfig') {
+      const { keysOnly, prefix } = v1.ListConfigRequest.decode(request);
+      const keys = ['web/timeout', 'web/$(touch expanded)', 'db/url'].filter(
+        (key) => keysOnly && key.startsWith(prefix),
+      );
+      return v1.ListConfigResponse.encode({ header: { revision: 1 }, entries: keys.map((key) => ({ key })) });
+    }
+    if (method === 'listNamespaces') {
+      return v1.ListNamespacesResponse.encode({ header: { revision: 1 }, namespaces: [{ namespace: 'shop' }] });
+    }
+    const { prefix, namespace } = v1.ListServicesRequest.decode(request);
+    const names = namespace === 'default' ? ['web', 'web-admin', 'worker', 'w$(touch expanded)'] : ['other'];
+    const services = names.filter((name) => name.startsWith(prefix)).map((service) => ({ service }));
+    return v1.ListServicesResponse.encode({ header: { revision: 1, member: 'a' }, services });
+  },
+});
+cleanUp(() => member.kill());
+const environment = {
+  ...process.env,
+  PATH: `${directory}${delimiter}${process.env['PATH']}`,
+  HOME: directory,
+  ROLLCALL_SERVER: member.address,
+};
 
 describe('completion', () => {
-  let directory = '';
-  let member: FakeMember;
-  let environment: NodeJS.ProcessEnv = {};
-
-  beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-completion-'));
-    const program = join(directory, 'rollcall');
-    writeFileSync(program, `#!/bin/sh\nexec '${process.execPath}' '${launcher}' "$@"\n`);
-    chmodSync(program, 0o755);
-    for (const shell of ['bash', 'zsh', 'fish'] as const) {
-      const { stdout } = await cli('completion', shell);
-      writeFileSync(join(directory, shell), stdout);
-    }
-    member = await FakeMember.start({
-      unary: (method, request) => {
-        if (method === 'listConfig') {
-          const { keysOnly, prefix } = v1.ListConfigRequest.decode(request);
-          const keys = ['web/timeout', 'web/$(touch expanded)', 'db/url'].filter(
-            (key) => keysOnly && key.startsWith(prefix),
-          );
-          return v1.ListConfigResponse.encode({ header: { revision: 1 }, entries: keys.map((key) => ({ key })) });
-        }
-        if (method === 'listNamespaces') {
-          return v1.ListNamespacesResponse.encode({ header: { revision: 1 }, namespaces: [{ namespace: 'shop' }] });
-        }
-        const { prefix, namespace } = v1.ListServicesRequest.decode(request);
-        const names = namespace === 'default' ? ['web', 'web-admin', 'worker', 'w$(touch expanded)'] : ['other'];
-        const services = names.filter((name) => name.startsWith(prefix)).map((service) => ({ service }));
-        return v1.ListServicesResponse.encode({ header: { revision: 1, member: 'a' }, services });
-      },
-    });
-    environment = {
-      ...process.env,
-      PATH: `${directory}${delimiter}${process.env['PATH']}`,
-      HOME: directory,
-      ROLLCALL_SERVER: member.address,
-    };
-  });
-
-  afterAll(() => {
-    member.kill();
-    rmSync(directory, { recursive: true, force: true });
-  });
-
   /** The completions for each line. */
   async function completeAll(shell: Shell, lines: readonly string[], extra: NodeJS.ProcessEnv = {}) {
     const args = shell === 'bash' ? ['--norc', '-c'] : shell === 'zsh' ? ['-f', '-c'] : ['--no-config', '-c'];
@@ -125,7 +113,7 @@ describe('completion', () => {
   const all = commands();
 
   describe.each(shells)('in %s', (shell) => {
-    const there = isThere(shell);
+    const there = isInstalled(shell);
     const skipReason = `${shell} is not installed here`;
 
     it('completes every command and option', async (context) => {
@@ -200,7 +188,7 @@ describe('completion', () => {
 
   // zsh filters candidates by prefix itself.
   it.for(['bash', 'fish'] as const)('completes a partial word in %s', async (shell, { skip }) => {
-    if (!isThere(shell)) skip(`${shell} is not installed here`);
+    if (!isInstalled(shell)) skip(`${shell} is not installed here`);
     expect(await complete(shell, 'rollcall disc')).toEqual(['discover']);
     expect(await complete(shell, 'rollcall --server 127.0.0.1:7400 cluster st')).toEqual(['status']);
     expect(await complete(shell, 'rollcall discover web --stal')).toEqual(['--stale']);

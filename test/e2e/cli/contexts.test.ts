@@ -1,16 +1,15 @@
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { storeRenewal } from '../../../src/cli/access/login-renewal.ts';
 import { storeLogin } from '../../../src/cli/access/stored-login.ts';
 import type { Login } from '../../../src/client/admin/credential-orders.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 
 /** `MEMBER TOKEN` for each request. */
 const seen: string[] = [];
-let prod: FakeMember;
-let test: FakeMember;
 let scratch: Scratch;
 
 function start(name: string): Promise<FakeMember> {
@@ -21,22 +20,15 @@ function start(name: string): Promise<FakeMember> {
   });
 }
 
-beforeAll(async () => {
-  [prod, test] = await Promise.all([start('prod'), start('test')]);
-});
+const [prod, test] = await Promise.all([start('prod'), start('test')]);
+for (const member of [prod, test]) cleanUp(() => member.kill());
+
 beforeEach(async () => {
   scratch = new Scratch();
   vi.stubEnv('XDG_CONFIG_HOME', scratch.path);
+  cleanUp(() => vi.unstubAllEnvs());
   await cliWith('t', 'login', 'test', '--server', test.address);
   await cliWith('p', 'login', 'prod', '--server', prod.address, '--namespace', 'shop');
-});
-afterEach(() => {
-  vi.unstubAllEnvs();
-  scratch.remove();
-});
-afterAll(() => {
-  prod.kill();
-  test.kill();
 });
 
 /** Where `services` goes, and with which token. */
@@ -129,10 +121,8 @@ describe('a command', () => {
 
 describe('login', () => {
   it('keeps the files of released versions for the context default', async () => {
-    mkdirSync(scratch.file('old/rollcall'), { recursive: true });
-    const tokenFile = scratch.file('old/rollcall/token');
-    writeFileSync(tokenFile, 'old\n');
-    writeFileSync(scratch.file('old/rollcall/login.json'), JSON.stringify({ servers: [test.address], tokenFile }));
+    const tokenFile = scratch.write('old/rollcall/token', 'old\n');
+    scratch.write('old/rollcall/login.json', JSON.stringify({ servers: [test.address], tokenFile }));
     vi.stubEnv('XDG_CONFIG_HOME', scratch.file('old'));
     expect(await reached()).toBe('test old');
     await cliWith('p', 'login', 'prod', '--server', prod.address);

@@ -1,14 +1,18 @@
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { root } from '../../kit/project/project.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { devDocument, RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { slownessWarnings } from '../../kit/support/docs/reader.ts';
 
-const addressesIn = (text: string): object => JSON.parse(devDocument.exec(text)?.[0] ?? '{}') as object;
+const addressesIn = (text: string) =>
+  jsonDocuments['rollcall.dev.v1'].parse(JSON.parse(devDocument.exec(text)?.[0] ?? ''));
 
 it('`dev` uses consecutive ports, and skips the web port if it is in use', async () => {
   const first = await freePortRange(4);
@@ -22,13 +26,10 @@ it('`dev` uses consecutive ports, and skips the web port if it is in use', async
   });
   expect((await fetch(`http://${at(first + 3)}/metrics/services`)).status).toBe(200);
   await whole.process.kill();
-  const other = createServer().listen(first + 3, '127.0.0.1');
-  await once(other, 'listening');
+  await listen(createServer(), first + 3);
   const { process: dev } = await startDev(first);
   expect(addressesIn(dev.stdout)).toMatchObject({ server: at(first), http: at(first + 2), web: null });
   expect(dev.stderr).toContain(`port ${first + 3} is in use`);
-  await dev.kill();
-  other.close();
 });
 
 it('`dev --data=~/registry` expands ~, which shells do not in that position', async () => {
@@ -38,8 +39,18 @@ it('`dev --data=~/registry` expands ~, which shells do not in that position', as
   });
   await dev.says(devDocument);
   expect(addressesIn(dev.stdout)).toMatchObject({ directory: scratch.file('home/registry') });
-  await dev.kill();
-  scratch.remove();
+});
+
+it.each([
+  ['Ctrl-C', ['SIGINT']],
+  ['the end of its terminal', ['SIGHUP', 'SIGHUP']],
+] as const)('`dev` exits quietly after %s, and removes its temporary directory', async (_, signals) => {
+  const { process: dev } = await startDev();
+  const { directory } = addressesIn(dev.stdout);
+  expect(existsSync(directory)).toBe(true);
+  for (const signal of signals) dev.signal(signal);
+  expect([await dev.exitCode, existsSync(directory)]).toEqual([0, false]);
+  expect((dev.stdout + dev.stderr).replace(devDocument, '').replace(slownessWarnings, '')).toBe('');
 });
 
 /** Runs a command in its own network namespace, to avoid port conflicts. */

@@ -1,13 +1,9 @@
-import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { createCa, issue } from '../../../src/server/certificate-authority.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { startRegistry } from '../../../src/testkit/index.ts';
-import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 it("a gateway accepts a certificate for the service's name, or for its serverName", async () => {
@@ -15,26 +11,17 @@ it("a gateway accepts a certificate for the service's name, or for its serverNam
   const ca = await createCa('Test', nowMs);
   const { certificate: cert, key } = await issue(ca, { name: 'x', uri: 'rollcall://client/x', hosts: ['pay'], nowMs });
   const server = createServer({ cert, key }, (_, response) => response.end('paid'));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const [scratch, registry, [port]] = [new Scratch(), await startRegistry(), await freePorts(1)];
-  const client = new RollcallClient({ servers: registry.address });
-  onTestFinished(() => {
-    client.close();
-    server.close().closeAllConnections();
-    scratch.remove();
-    return registry.stop();
-  });
+  const [cluster, port] = await Promise.all([startCluster(), closedPort()]);
+  const client = cluster.client();
   const services = { pay: {}, alias: { serverName: 'pay', host: 'other' }, stock: {} };
-  const endpoints = [{ protocol: 'https', address: '127.0.0.1', port: (server.address() as AddressInfo).port }];
+  const endpoints = [{ protocol: 'https', address: '127.0.0.1', port: await listen(server) }];
   for (const service of Object.keys(services)) {
     await client.register({ instance: { service, endpoints }, lifetime: { persistent: true } });
   }
-  const config = { listen: `127.0.0.1:${port}`, registry: { servers: [registry.address] }, services, anonymous: true };
-  writeFileSync(scratch.file('gateway.yaml'), JSON.stringify(config));
-  writeFileSync(scratch.file('ca.pem'), ca.certificate);
-  const environment = { NODE_EXTRA_CA_CERTS: scratch.file('ca.pem') };
-  const gateway = new RollcallProcess(['gateway', '--config', scratch.file('gateway.yaml')], environment);
-  onTestFinished(() => gateway.kill());
+  const config = { listen: `127.0.0.1:${port}`, registry: { servers: [cluster.servers] }, services, anonymous: true };
+  const file = cluster.scratch.write('gateway.yaml', JSON.stringify(config));
+  const environment = { NODE_EXTRA_CA_CERTS: cluster.scratch.write('ca.pem', ca.certificate) };
+  const gateway = new RollcallProcess(['gateway', '--config', file], environment);
 
   const get = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
   for (const [service, text] of Object.entries({ pay: 'paid', alias: 'paid', stock: 'to stock has failed' })) {

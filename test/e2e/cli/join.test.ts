@@ -1,79 +1,51 @@
-import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from './steady-cli.ts';
+import { planMember } from '../../kit/cluster/member-plan.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 interface Members {
   readonly members: readonly { readonly memberId: string; readonly kind: string }[];
 }
 
+const exits = new Map<string, number | null>();
+const cluster = await startCluster({ processes: true, onExit: (id, code) => exits.set(id, code) });
+cluster.join(await planMember('d'), ['--read-replica']);
+await until(() => cluster.logOf('d').includes('"event":"joined"'));
+
+async function kinds(): Promise<string[]> {
+  const { members } = JSON.parse(await cluster.must('cluster members --output json')) as Members;
+  return members.map(({ memberId, kind }) => `${memberId} ${kind}`);
+}
+
 describe('a member that joins a running cluster', () => {
-  const scratch = new Scratch();
-  let dev: RollcallProcess;
-  let joined: RollcallProcess;
-  let address = '';
-  let replica = '';
-
-  beforeAll(async () => {
-    ({ process: dev, address } = await startDev());
-    vi.stubEnv('ROLLCALL_SERVER', address);
-    const [client, peer, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-    replica = client ?? '';
-    const settings = {
-      memberId: 'd',
-      dataDirectory: scratch.file('data'),
-      initialMembers: [{ id: 'd', peer, client }],
-      listen: { client, peer, http },
-    };
-    writeFileSync(scratch.file('d.yaml'), JSON.stringify(settings));
-    joined = new RollcallProcess(['serve', '--config', scratch.file('d.yaml'), '--join', address, '--read-replica']);
-  });
-
-  afterAll(async () => {
-    vi.unstubAllEnvs();
-    await joined.kill();
-    await dev.kill();
-    scratch.remove();
-  });
-
-  async function kinds(): Promise<string[]> {
-    const { stdout } = await cli('cluster', 'members', '--output', 'json');
-    const { members } = JSON.parse(stdout) as Members;
-    return members.map(({ memberId, kind }) => `${memberId} ${kind}`);
-  }
-
   it('is listed as a read replica, and serves the commands that prefer it', async () => {
-    await joined.says('"event":"joined"');
-    const roles = async (): Promise<string> => (await cli('cluster', 'status')).stdout;
-    await expect.poll(roles, { timeout: 60_000 }).toMatch(/^d +learner \(read replica\) +0 /m);
-    expect((await cli('status', '--timeout', '10s')).stdout).toContain('\n1 read replica: d\n');
-    vi.stubEnv('ROLLCALL_PREFERRED_SERVER', replica);
-    const listing = async (...flags: string[]): Promise<string> =>
-      (await cli('services', '--output', 'json', ...flags)).stdout;
-    await expect.poll(listing, { timeout: 60_000 }).toMatch(/"member": ?"d"/);
-    expect(await listing('--server', address)).toMatch(/"member": ?"dev"/);
-    vi.stubEnv('ROLLCALL_PREFERRED_SERVER', undefined);
+    await expect.poll(() => cluster.must('cluster status')).toMatch(/^d +learner \(read replica\) +0 /m);
+    expect((await cluster.cli('status --timeout 10s')).stdout).toContain('\n1 read replica: d\n');
+    vi.stubEnv('ROLLCALL_SERVER', cluster.addressOf('a'));
+    vi.stubEnv('ROLLCALL_PREFERRED_SERVER', cluster.addressOf('d'));
+    cleanUp(() => vi.unstubAllEnvs());
+    const listing = async (...flags: string[]) => (await cli('services', '--output', 'json', ...flags)).stdout;
+    await expect.poll(listing).toMatch(/"member": ?"d"/);
+    expect(await listing('--server', cluster.addressOf('a'))).toMatch(/"member": ?"a"/);
   });
 
   it('is added as a learner, promoted, becomes leader, and is permanently removed', async () => {
-    await joined.says('"event":"joined"');
-    let known = await kinds();
-    while (known.length < 2) known = await kinds();
-    expect(known).toEqual(['d learner', 'dev voter']);
+    await expect.poll(kinds).toEqual(['a voter', 'd learner']);
     // By default, promote rejects a lagging learner.
-    let promoted = await cli('cluster', 'promote', 'd');
-    while (promoted.exitCode === exitCodes.conflict) promoted = await cli('cluster', 'promote', 'd');
+    const promoted = await until(async () => {
+      const result = await cluster.cli('cluster promote d');
+      return result.exitCode !== exitCodes.conflict && result;
+    });
     expect([promoted.exitCode, promoted.stdout.split('\n')[0]]).toEqual([exitCodes.ok, 'd is a voter']);
     expect(promoted.stderr).toMatch(/^warning: 2 voters, an even number/);
-    expect(await cli('cluster', 'transfer', 'd')).toMatchObject({ stdout: 'd leads\n', stderr: '' });
-    const status = await cli('cluster', 'status');
-    expect(status.stdout).toMatch(/^d +leader .*\ndev +follower /m);
-    const removed = await cli('cluster', 'remove', 'd');
-    expect([removed.exitCode, await kinds()]).toEqual([exitCodes.ok, ['dev voter']]);
-    expect(await joined.exitCode).toBe(exitCodes.other);
-    expect(joined.stdout).toContain('member d was removed from cluster');
+    expect(await cluster.cli('cluster transfer d')).toMatchObject({ stdout: 'd leads\n', stderr: '' });
+    expect(await cluster.must('cluster status')).toMatch(/^a +follower .*\nd +leader /m);
+    await cluster.must('cluster remove d');
+    expect(await kinds()).toEqual(['a voter']);
+    expect(await until(() => exits.get('d'))).toBe(exitCodes.other);
+    expect(cluster.logOf('d')).toContain('member d was removed from cluster');
   });
 });

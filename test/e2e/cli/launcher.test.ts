@@ -1,10 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { readdirSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
 import { programFrame } from '../../../src/base/system-program.ts';
-import { root } from '../../kit/project/project.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { readText } from '../../kit/project/project.ts';
 
 // A stub of the CLI: uses the thread pool once, then prints the thread count.
 const countThreads = `
@@ -15,21 +14,12 @@ stat('.', () => {
 });
 `;
 
+const scratch = new Scratch();
+const launcher = scratch.write('cli/launcher.cjs', readText('dist/cli/launcher.cjs'));
+
 describe('the launcher', () => {
-  let folder: string;
-  let launcher: string;
-
-  beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rollcall-launcher-'));
-    launcher = join(folder, 'cli/launcher.cjs');
-    mkdirSync(dirname(launcher));
-    copyFileSync(join(root, 'dist/cli/launcher.cjs'), launcher);
-  });
-
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
   function run(main: string, env: NodeJS.ProcessEnv): { status: number | null; stdout: string; stderr: string } {
-    writeFileSync(join(folder, 'cli/main.cjs'), `${programFrame.begin}${main}${programFrame.end}`);
+    scratch.write('cli/main.cjs', `${programFrame.begin}${main}${programFrame.end}`);
     return spawnSync(process.execPath, [launcher], { env, encoding: 'utf8' });
   }
 
@@ -47,8 +37,7 @@ describe('the launcher', () => {
 
   it('exits on a signal as PID 1, until the program installs its own handlers', (context) => {
     if (process.platform !== 'linux') context.skip('finds its number in /proc, which only Linux has');
-    const preload = join(folder, 'first.cjs');
-    writeFileSync(preload, "Object.defineProperty(process, 'pid', { value: 1 });\n");
+    const preload = scratch.write('first.cjs', "Object.defineProperty(process, 'pid', { value: 1 });\n");
     const env = { ...process.env, NODE_OPTIONS: `--require ${preload}` };
     const struck = `const { readlinkSync } = require('node:fs');
       setTimeout(() => undefined, 60_000);
@@ -72,8 +61,10 @@ describe('the launcher', () => {
   });
 
   it('rejects a Node.js that is too old', () => {
-    const preload = join(folder, 'older.cjs');
-    writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '20.18.3' });\n");
+    const preload = scratch.write(
+      'older.cjs',
+      "Object.defineProperty(process.versions, 'node', { value: '20.18.3' });\n",
+    );
     const result = run('process.exitCode = 0;', { ...process.env, NODE_OPTIONS: `--require ${preload}` });
     expect(result.status).toBe(2);
     expect(result.stderr).toMatch(/needs Node\.js 20\.19 or newer, this is 20\.18\.3/);

@@ -1,40 +1,21 @@
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const scratch = new Scratch();
-const started: RollcallProcess[] = [];
-const address = inject('members');
-const client = new RollcallClient({ servers: address.split(',') });
-
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((each) => each.kill()));
-});
-
-afterAll(() => {
-  client.close();
-  scratch.remove();
-});
-
-function start(...args: readonly string[]): RollcallProcess {
-  const each = new RollcallProcess(args, { ROLLCALL_SERVER: address, NOTES: scratch.file('notes') });
-  started.push(each);
-  return each;
-}
+const cluster = await startCluster();
+const { scratch } = cluster;
+const client = cluster.client();
 
 /** Runs this script with the lock. */
 const lock = (name: string, script: string, ...options: readonly string[]): RollcallProcess =>
-  start('lock', name, ...options, '--', '/bin/sh', '-c', script);
+  new RollcallProcess(['lock', name, ...options, '--', '/bin/sh', '-c', script], {
+    ...cluster.environment,
+    NOTES: scratch.file('notes'),
+  });
 
-const waits = (name: string): Promise<true> =>
-  until(async () => {
-    const { locks } = await client.listLocks({ prefix: name });
-    return locks[0]?.waiting === 1 || undefined;
-  }, `somebody to wait for ${name}`);
+const waits = (name: string) => until(async () => (await client.listLocks({ prefix: name })).locks[0]?.waiting === 1);
 
 describe('rollcall lock', () => {
   it('serializes commands, gives them increasing fencing tokens, and returns their exit codes', async () => {
@@ -43,14 +24,12 @@ describe('rollcall lock', () => {
     await first.says('one ');
     const second = lock('one', tell);
     await waits('one');
-    const list = start('locks', 'one');
-    expect(await list.exitCode).toBe(0);
-    expect(list.stdout).toMatch(
+    expect(await cluster.must('locks one')).toMatch(
       /^LOCK +TOKEN +HOLDER +SINCE +WAITING\none +\d+ +anonymous \(.+\) .+ ago +anonymous \(/,
     );
     expect(await lock('one', 'true', '--no-wait').exitCode).toBe(6);
     expect(second.stdout).toBe('');
-    writeFileSync(scratch.file('notes'), '');
+    scratch.write('notes', '');
     expect([await first.exitCode, await second.exitCode]).toEqual([7, 0]);
     const [a = 0, b = 0] = [first, second].map(({ stdout }) => Number(/^one (\d+)\n$/.exec(stdout)?.[1]));
     expect(b).toBeGreaterThan(a);
@@ -67,7 +46,7 @@ describe('rollcall lock', () => {
   });
 
   it('stops its command when the lock is lost, and says so', async () => {
-    const each = lock('lost', 'echo up; exec sleep 60');
+    const each = lock('lost', 'echo up; exec sleep 60', '--ttl', '5s');
     await each.says('up');
     const { locks } = await client.listLocks({ prefix: 'lost' });
     await client.revokeLease({ leaseId: locks[0]?.holder.leaseId ?? 0 });
@@ -75,27 +54,35 @@ describe('rollcall lock', () => {
     expect(each.stderr).toContain('the lock lost is lost: its lease has ended');
   });
 
-  it.each(['SIGKILL', 'SIGSTOP'] as const)('has its command killed by the guard after %s', async (signal) => {
-    const name = `gone-${signal.toLowerCase()}`;
-    const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
-    await each.says(/^\d+\n/);
-    const pid = Number.parseInt(each.stdout, 10);
-    const guard = await until(async () => {
-      const lines = spawnSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).stdout.split('\n');
-      return lines.find((line) => line.includes('kill -s KILL') && line.endsWith(` ${pid}`));
-    }, 'its guard');
-    // The guard's last arguments are the seconds to wait and the process group.
-    expect(Number(guard.split(' ').at(-2))).toBeLessThan(5);
-    each.signal(signal);
-    const state = (): string => spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout;
-    // A stopped parent leaves it a zombie.
-    await expect.poll(state, { interval: 250 }).toMatch(/^(?:Z.*\n)?$/);
-    each.signal('SIGCONT');
-  });
+  it.concurrent.each(['SIGKILL', 'SIGSTOP'] as const)(
+    'has its command killed by the guard after %s',
+    async (signal) => {
+      const name = `gone-${signal.toLowerCase()}`;
+      const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
+      await each.says(/^\d+\n/);
+      const pid = Number.parseInt(each.stdout, 10);
+      const guard = await until(() => {
+        const lines = spawnSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).stdout.split('\n');
+        return lines.find((line) => line.includes('kill -s KILL') && line.endsWith(` ${pid}`));
+      }, 'its guard');
+      // The guard's last arguments are the seconds to wait and the process group.
+      expect(Number(guard.split(' ').at(-2))).toBeLessThan(5);
+      each.signal(signal);
+      const state = (): string => spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout;
+      // A stopped parent leaves it a zombie.
+      await until(() => /^(?:Z.*\n)?$/.test(state()));
+      each.signal('SIGCONT');
+    },
+  );
 
   it('prints a usage hint if the command is missing', async () => {
-    const each = start('lock', 'x');
-    expect(await each.exitCode).toBe(2);
-    expect(each.stderr).toContain('write it after --');
+    const { exitCode, stderr } = await cluster.cli('lock x');
+    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('write it after --')]);
+  });
+
+  it('leaves the options behind -- to the command', async () => {
+    const command = ['sh', '-c', 'echo "$ROLLCALL_NAMESPACE $*" > "$0"', scratch.file('args')];
+    await cluster.must(['lock', 'list', '-nshop', '--', ...command, 'x', '-n', 'other', '-ojson', '-A']);
+    expect(scratch.read('args')).toBe('shop x -n other -ojson -A\n');
   });
 });

@@ -1,26 +1,18 @@
-import { spawnSync } from 'node:child_process';
-import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { execFile, spawnSync } from 'node:child_process';
+import { promisify } from 'node:util';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const started: RollcallProcess[] = [];
-const address = inject('members');
-const client = new RollcallClient({ servers: address.split(',') });
-
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((each) => each.kill()));
-});
-
-afterAll(() => client.close());
+const cluster = await startCluster();
+const client = cluster.client();
 
 /** Like most scripts, this one does not forward signals. It prints the id of the process that it starts. */
 const script = 'sleep 1000 & echo "worker $!"; wait; echo done';
 
 function start(args: readonly string[], text = script): RollcallProcess {
-  const each = new RollcallProcess([...args, '--', '/bin/sh', '-c', text], { ROLLCALL_SERVER: address });
-  started.push(each);
-  return each;
+  return new RollcallProcess([...args, '--', '/bin/sh', '-c', text], cluster.environment);
 }
 
 async function workerOf(each: RollcallProcess): Promise<number> {
@@ -33,7 +25,7 @@ function isRunning(pid: number): boolean {
   return /^[^Z]/.test(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout);
 }
 
-const run = ['run', 'group', '--endpoint', 'main=http://127.0.0.1:9', '--no-wait'];
+const run = ['run', 'group', '--endpoint', 'main=http://127.0.0.1:9', '--no-wait', '--drain-timeout', '100ms'];
 const lock = ['lock', 'group'];
 const watch = ['watch', 'group'];
 const watchOnce = ['watch', 'group', '--once'];
@@ -104,9 +96,7 @@ it.skipIf(!hasNamespaces)('rollcall lock leaves no zombies in a container withou
     for i in $(seq 200); do sleep 0.1; zombies=$(ps -eo stat= | grep -c Z) || break; done
     echo $zombies`;
   const command = ['lock', 'zombies', '--ttl', '5s', '--', '/bin/sh', '-c', text];
-  const { stdout } = spawnSync('unshare', ['-rpf', '--mount-proc', process.execPath, launcher, ...command], {
-    encoding: 'utf8',
-    env: { ...process.env, ROLLCALL_SERVER: address },
-  });
+  const args = ['-rpf', '--mount-proc', process.execPath, launcher, '--server', cluster.servers, ...command];
+  const { stdout } = await promisify(execFile)('unshare', args);
   expect(stdout).toBe('0\n');
 });

@@ -1,18 +1,13 @@
 import { get } from 'node:http';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { freePortRange } from '../../kit/fixtures/free-ports.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { sleep } from '../../kit/fixtures/waiting.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const services = 20;
+/** With few instances, each has many calls in flight when it stops. */
+const services = 6;
 const callers = 20;
-/** No restart begins after this time, to limit the test on slow machines. */
-const restartMsMax = 60_000;
 /** Maximum delay between resolving an address and calling it, ms. */
 const thinkMsMax = 200;
 
@@ -24,29 +19,16 @@ server.listen(process.env.PORT, '127.0.0.1');
 process.once('SIGTERM', () => server.close(() => process.exit(0)));
 `;
 
-const scratch = new Scratch();
-const running: RollcallProcess[] = [];
-let cluster: Cluster;
+// On virtual time, a stall of the callers also extends the member's wait for them.
+const cluster = await startCluster({ size: 3 });
 
-beforeAll(async () => {
-  cluster = new Cluster({ directory: scratch.path, members: await planMembers(3) });
-  cluster.startAll();
-  await cluster.leader(50_000);
-});
-
-afterAll(async () => {
-  await Promise.all(running.map((each) => each.kill()));
-  await cluster.stop();
-  scratch.remove();
-});
-
-async function start(id: string): Promise<RollcallProcess> {
-  // Not --port-env: while twenty programs start, another test could take one of their ports.
-  const PORT = String(await freePortRange(1));
+async function start(index: number): Promise<RollcallProcess> {
+  // Not --port-env: while the programs start, another test could take one of their ports.
+  const PORT = String(await closedPort());
   const endpoint = ['--endpoint', `main=http://127.0.0.1:${PORT}`];
-  const args = ['run', 'web', '--id', id, ...endpoint, '--', process.execPath, '-e', program];
-  const started = new RollcallProcess(args, { PORT, ROLLCALL_SERVER: cluster.clientAddresses.join() });
-  running.push(started);
+  const timeout = ['--drain-timeout', '2m'];
+  const args = ['run', 'web', '--id', `web-${index}`, ...endpoint, ...timeout, '--', process.execPath, '-e', program];
+  const started = new RollcallProcess(args, { PORT, ...cluster.environment });
   // It takes over the id if the old process was not deregistered.
   await started.says(/(?:registered|took over) web/);
   return started;
@@ -55,11 +37,9 @@ async function start(id: string): Promise<RollcallProcess> {
 /** Makes one call on a new connection, as a new caller would. */
 function call(address: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    const request = get({ host: address, port, agent: false, timeout: 10_000 }, (response) => {
+    get({ host: address, port, agent: false }, (response) => {
       response.resume().once('end', resolve).once('error', reject);
-    });
-    request.once('timeout', () => request.destroy(new Error('no answer within 10 s')));
-    request.once('error', reject);
+    }).once('error', reject);
   });
 }
 
@@ -71,7 +51,7 @@ interface Caller {
 /** Calls the service until aborted, alternating between Resolve and a client-side resolver. */
 async function keepCalling(signal: AbortSignal): Promise<Caller> {
   const caller: Caller = { calls: 0, failures: [] };
-  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  const client = cluster.client();
   const web = client.resolver('web');
   await web.ready();
   while (!signal.aborted) {
@@ -90,23 +70,24 @@ async function keepCalling(signal: AbortSignal): Promise<Caller> {
 }
 
 it('a rolling restart under rollcall run loses no call', async () => {
-  const ids = Array.from({ length: services }, (_, i) => `web-${i}`);
-  const started = await Promise.all(ids.map(start));
+  const started = await Promise.all(Array.from({ length: services }, (_, i) => start(i)));
   const ending = new AbortController();
   const calling = Array.from({ length: callers }, () => keepCalling(ending.signal));
-  const beganMs = performance.now();
-  let restarts = 0;
-  for (const [i, id] of ids.entries()) {
-    if (performance.now() - beganMs > restartMsMax) break;
-    const old = must(started[i], id);
-    old.signal('SIGTERM');
-    expect(await old.exitCode).toBe(0);
-    await start(id);
-    restarts += 1;
-  }
+  // Two at a time.
+  await Promise.all(
+    [0, 1].map(async (parity) => {
+      for (const [i, old] of started.entries()) {
+        if (i % 2 !== parity) continue;
+        old.signal('SIGTERM');
+        expect(await old.exitCode).toBe(0);
+        started[i] = await start(i);
+      }
+    }),
+  );
   ending.abort();
   const all = await Promise.all(calling);
-  expect(restarts).toBeGreaterThan(0);
-  expect(all.every(({ calls }) => calls > restarts)).toBe(true);
+  // Each takes a second to stop, and the cleanup would stop them in turn.
+  await Promise.all(started.map((each) => each.kill()));
+  expect(all.every(({ calls }) => calls > services)).toBe(true);
   expect(all.flatMap(({ failures }) => failures)).toEqual([]);
 });

@@ -1,28 +1,17 @@
 // Signals, exit codes and checks of real processes. Timing is tested in test/unit/cli.
-import { chmodSync, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { describe, expect, it } from 'vitest';
 import type { Instance } from '../../../src/client/types.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const scratch = new Scratch();
-const started: RollcallProcess[] = [];
-const address = inject('members');
-const client = new RollcallClient({ servers: address.split(',') });
+const cluster = await startCluster();
+const { scratch } = cluster;
+const client = cluster.client();
 let services = 0;
-
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((each) => each.kill()));
-});
-
-afterAll(async () => {
-  client.close();
-  scratch.remove();
-});
 
 interface Run {
   readonly service: string;
@@ -31,7 +20,6 @@ interface Run {
 
 interface RunOptions {
   readonly args?: readonly string[];
-  readonly environment?: NodeJS.ProcessEnv;
   readonly input?: string;
 }
 
@@ -47,20 +35,18 @@ let health = 200;
 `;
 
 /** A check fails only by its result, never because it is slow. */
-const quickChecks = ['--check-interval', '30ms', '--check-failures', '2', '--check-timeout', '30s'];
+const quickChecks = ['--check-interval', '30ms', '--check-failures', '2', '--check-timeout', '30s', '--no-drain'];
 
-function run(code: string, { args = [], environment = {}, input }: RunOptions = {}): Run {
+function run(code: string, { args = [], input }: RunOptions = {}): Run {
   const service = `run-${(services += 1)}`;
   const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}'];
   const command = ['--', process.execPath, '-e', code];
-  return runCommand(service, [...endpoint, ...args, ...command], environment, input);
+  return runCommand(service, [...endpoint, ...args, ...command], {}, input);
 }
 
 function runCommand(service: string, args: readonly string[], extra: NodeJS.ProcessEnv = {}, input?: string): Run {
-  const environment = { ROLLCALL_SERVER: address, NOTES: scratch.file(service), ...extra };
-  const each = new RollcallProcess(['run', service, ...args], environment, input);
-  started.push(each);
-  return { service, process: each };
+  const environment = { ...cluster.environment, NOTES: scratch.file(service), ...extra };
+  return { service, process: new RollcallProcess(['run', service, ...args], environment, input) };
 }
 
 async function instanceOf(service: string): Promise<Instance | undefined> {
@@ -109,13 +95,12 @@ describe('rollcall run', () => {
       ROLLCALL_ID: id,
       ROLLCALL_NAMESPACE: 'default',
     };
-    expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ROLLCALL_SERVER: address })} 0 `);
+    expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ...cluster.environment })} 0 `);
   });
 
   it('warns if the port is in use before the command starts', async () => {
-    const [first = ''] = address.split(',');
-    const { process: each } = run('process.exit(0)', { args: ['--check', `tcp://${first}`] });
-    await each.says(`${first} answers before`);
+    const { process: each } = run('process.exit(0)', { args: ['--check', `tcp://${cluster.servers}`] });
+    await each.says(`${cluster.servers} answers before`);
     expect(await each.exitCode).toBe(0);
   });
 
@@ -123,6 +108,7 @@ describe('rollcall run', () => {
     const signals = ['SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
     const { service, process: each } = run(
       `${listening} for (const each of ${JSON.stringify(signals)}) process.on(each, () => note(each));`,
+      { args: ['--no-drain'] },
     );
     await each.says('rollcall: registered');
     for (const [i, signal] of signals.entries()) {
@@ -191,9 +177,7 @@ describe('rollcall run', () => {
   });
 
   it('exits with 127 or 126 if the command cannot be started, as shells do', async () => {
-    const file = scratch.file('no-program');
-    writeFileSync(file, 'text');
-    chmodSync(file, 0o644);
+    const file = scratch.write('no-program', 'text');
     const endpoint = ['--endpoint', 'main=http://127.0.0.1:9'];
     const absent = runCommand('absent', [...endpoint, '--', 'there-is-no-such-program']);
     const plain = runCommand('plain', [...endpoint, '--output', 'json', '--', file]);
@@ -215,7 +199,7 @@ describe('rollcall run', () => {
        process.on('SIGUSR1', () => { health = 204; }); process.on('SIGUSR2', () => { health = 500; });`,
       { args: ['--check', 'http://127.0.0.1:{port}/', ...quickChecks] },
     );
-    await until(() => scratch.read(service) !== '', 'it runs', 50_000);
+    await until(() => scratch.read(service) !== '', 'it runs');
     expect(await instanceOf(service)).toBeUndefined();
     each.signal('SIGUSR1');
     await seen(service, (instance) => instance?.status === 'up');
@@ -234,9 +218,9 @@ describe('rollcall run', () => {
     const script = `test "$ROLLCALL_ID" = one && test -f '${scratch.file('healthy')}' || { echo no file; exit 3; }`;
     const args = ['--id', 'one', '--check-command', script, ...quickChecks];
     const { service, process: each } = run(`${listening} note('runs')`, { args });
-    await until(() => scratch.read(service) !== '', 'it runs', 50_000);
+    await until(() => scratch.read(service) !== '', 'it runs');
     expect(await instanceOf(service)).toBeUndefined();
-    writeFileSync(scratch.file('healthy'), '');
+    scratch.write('healthy', '');
     await seen(service, (instance) => instance?.status === 'up');
     rmSync(scratch.file('healthy'));
     await seen(service, (instance) => instance?.status === 'down');
@@ -255,7 +239,7 @@ describe('rollcall run', () => {
 
   it('warns if the port is open on another address but not on the advertised one', async () => {
     const command = ['--', process.execPath, '-e', listening.replace('.PORT)', ".PORT, '127.0.0.1')")];
-    const args = ['--port-env', 'PORT', '--endpoint', 'main=http://[::1]:{port}'];
+    const args = ['--port-env', 'PORT', '--endpoint', 'main=http://[::1]:{port}', '--no-drain'];
     const found = runCommand('elsewhere', [...args, ...command]);
     const checked = runCommand('checked', [...args, '--check', 'http://127.0.0.1:{port}/', ...command]);
     const told = /is registered at \[::1\]:\d+, which accepts no connection from here \(.+\), although .+ does: make /;
@@ -277,14 +261,14 @@ describe('rollcall run', () => {
   });
 
   it('starts nothing after a usage error', async () => {
-    const endpoint = ['--endpoint', 'main=http://127.0.0.1:80'];
-    const wrong = [
-      runCommand('ttl', [...endpoint, '--ttl', '999ms', '--', 'touch', scratch.file('started')]),
-      runCommand('none', endpoint),
-      runCommand('mark', ['--endpoint', 'main=http://127.0.0.1:{port}', '--', 'touch', scratch.file('started')]),
-    ];
-    expect(await Promise.all(wrong.map((each) => each.process.exitCode))).toEqual([2, 2, 2]);
-    const told = wrong.map((each) => each.process.stderr);
+    const touch = `-- touch ${scratch.file('started')}`;
+    const wrong = await Promise.all(
+      [`80 --ttl 999ms ${touch}`, '80', `{port} ${touch}`].map((rest) =>
+        cluster.cli(`run wrong --endpoint main=http://127.0.0.1:${rest}`),
+      ),
+    );
+    expect(wrong.map(({ exitCode }) => exitCode)).toEqual([2, 2, 2]);
+    const told = wrong.map(({ stderr }) => stderr);
     expect(told[0]).toMatch(/ttl: is 999ms, must be .+ to 24h\n/);
     expect(told[1]).toContain('the command to run is missing');
     expect(told[2]).toContain('--port-env');

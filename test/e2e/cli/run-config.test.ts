@@ -1,28 +1,19 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { afterAll, afterEach, describe, expect, inject, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { writeSettings } from '../../../src/cli/run/run-settings.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const scratch = new Scratch();
-const started: RollcallProcess[] = [];
-const address = inject('members');
-const client = new RollcallClient({ servers: address.split(',') });
+const cluster = await startCluster();
+const { scratch } = cluster;
+const client = cluster.client();
 let services = 0;
-
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((each) => each.kill()));
-});
-
-afterAll(() => {
-  client.close();
-  scratch.remove();
-});
 
 /** A server that records the variable GREETING. */
 const server = `
@@ -44,10 +35,8 @@ function runScript(service: string, args: readonly string[], code = server): Rol
 
 function runCommand(service: string, args: readonly string[], command: readonly string[], more = {}): RollcallProcess {
   const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}', '--drain-timeout', '100ms'];
-  const environment = { ROLLCALL_SERVER: address, NOTES: scratch.file(service), ...more };
-  const each = new RollcallProcess(['run', service, ...endpoint, ...args, '--', ...command], environment);
-  started.push(each);
-  return each;
+  const environment = { ...cluster.environment, NOTES: scratch.file(service), ...more };
+  return new RollcallProcess(['run', service, ...endpoint, ...args, '--', ...command], environment);
 }
 
 async function becomesCallable(service: string): Promise<void> {
@@ -75,7 +64,7 @@ describe('rollcall run --with-config', () => {
     const registry = await startRegistry();
     const cacheDirectory = scratch.file('cache');
     const own = new RollcallClient({ servers: registry.address, cacheDirectory });
-    onTestFinished(() => registry.stop());
+    cleanUp(() => registry.stop());
     for (const service of ['plain', 'secret']) {
       await own.config.put(`${service}/greeting`, 'one', { secret: service === 'secret' });
       await own.config.view({ prefix: `${service}/`, parse: String });

@@ -1,42 +1,28 @@
 // `sync`, `import` and `export` between two real members, one of which acts as Consul.
-import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createServer } from 'node:net';
+import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { confirmedIn } from '../../../src/domain/sync-status.ts';
 import { Link, linkTimes } from '../../../src/sync/link.ts';
 import type { Remote } from '../../../src/sync/registries/remote-http.ts';
 import { RollcallSource } from '../../../src/sync/registries/rollcall-source.ts';
+import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
-import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { readText } from '../../kit/project/project.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { consulOnlyFields } from '../../kit/support/sync/consul-fields.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { devDocument, RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const scratch = new Scratch();
-const patiently = { timeout: 30_000 };
-const members: RollcallProcess[] = [];
-let client: RollcallClient;
-let server: string;
-let ownUrl: string;
-let url: string;
+const [own, other] = await Promise.all([startCluster(), startCluster()]);
+const { scratch } = own;
+const client = own.client();
+const [ownUrl, url] = [own.webOf(), other.webOf()];
 
-async function startMember(): Promise<{ readonly address: string; readonly url: string }> {
-  const { address, process: dev } = await startDev();
-  members.push(dev);
-  return { address, url: `http://${(JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string }).web}` };
-}
-
-const rollcall = (...args: readonly string[]) => cli('--server', server, ...args);
+const rollcall = (...args: readonly string[]) => own.cli(args);
 
 async function consul(path: string, body: object, at: string = url): Promise<void> {
   expect((await fetch(`${at}/v1/catalog/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status).toBe(200);
@@ -66,40 +52,24 @@ async function calledHere(service: string): Promise<readonly string[]> {
 }
 
 function configFile(name: string, services: string, more = ''): string {
-  const file = scratch.file(`${name}.yaml`);
-  writeFileSync(
-    file,
-    `${more}\nregistries: {${name}: {kind: consul, url: "${url}", import: [${services}], export: [${services}]}}`,
-  );
-  return file;
+  const settings = `kind: consul, url: "${url}", import: [${services}], export: [${services}]`;
+  return scratch.write(`${name}.yaml`, `${more}\nregistries: {${name}: {${settings}}}`);
 }
 
 async function startSync(file: string, says = '"syncing this registry"'): Promise<RollcallProcess> {
-  const sync = new RollcallProcess(['--server', server, 'sync', '--config', file]);
-  onTestFinished(() => sync.kill());
+  const sync = new RollcallProcess(['sync', '--config', file], own.environment);
   await sync.says(says);
   return sync;
 }
 
 async function stop(sync: RollcallProcess): Promise<void> {
   sync.signal('SIGTERM');
-  await expect.poll(() => sync.process.exitCode, patiently).toBe(0);
+  expect(await sync.exitCode).toBe(0);
 }
-
-beforeAll(async () => {
-  [{ address: server, url: ownUrl }, { url }] = await Promise.all([startMember(), startMember()]);
-  client = new RollcallClient({ servers: server });
-});
-
-afterAll(async () => {
-  client.close();
-  await Promise.all(members.map((member) => member.kill()));
-  scratch.remove();
-});
 
 describe('rollcall sync', () => {
   it('syncs both ways without loops, reports its status, and fails over to a second process', async () => {
-    const [port] = await freePorts(1);
+    const port = await closedPort();
     await addThere('web', 'old', 1);
     await addThere('web', 'portless', 0);
     await consul('register', {
@@ -109,13 +79,13 @@ describe('rollcall sync', () => {
     });
     await addHere('web', 'new', 2);
     const first = await startSync(configFile('both', 'web', `metrics: 127.0.0.1:${port}`));
-    await expect.poll(() => calledHere('web'), patiently).toEqual(['new', 'old@both']);
-    await expect.poll(() => calledThere('web'), patiently).toEqual(['mesh', 'old', 'portless', 'web:new@rollcall']);
+    await expect.poll(() => calledHere('web')).toEqual(['new', 'old@both']);
+    await expect.poll(() => calledThere('web')).toEqual(['mesh', 'old', 'portless', 'web:new@rollcall']);
     const file = configFile('both', 'web');
     const second = await startSync(file, 'waiting for the sync lock');
     const status = async (): Promise<string> => (await rollcall('sync', 'status', 'both')).stdout;
     await expect
-      .poll(status, patiently)
+      .poll(status)
       .toMatch(/1 more waits.*from both: 2 instances .*, current.*web\/mesh: it is a part.*to both: 1 instance/s);
     const { stdout } = await rollcall('sync', 'status', '--output', 'json');
     expect(jsonDocuments['rollcall.sync-status.v1'].parse(JSON.parse(stdout)).syncs).toMatchObject([{ standby: 1 }]);
@@ -129,7 +99,7 @@ describe('rollcall sync', () => {
     await stop(first);
     await second.says('"syncing this registry"');
     await addHere('web', 'later', 3);
-    await expect.poll(() => calledThere('web'), patiently).toContain('web:later@rollcall');
+    await expect.poll(() => calledThere('web')).toContain('web:later@rollcall');
     // Once every watcher has acknowledged a drain, the other side knows it too.
     expect(await rollcall('drain', 'web', '--id', 'new', '--wait', '30s')).toMatchObject({ exitCode: 0 });
     expect(await calledThere('web')).not.toContain('web:new@rollcall');
@@ -159,8 +129,10 @@ describe('rollcall sync', () => {
 
   it('delays only the drains of exported services while the other registry is down', async () => {
     for (const service of ['exported', 'unrelated']) await addHere(service, 'a', 1);
-    const file = scratch.file('down.yaml');
-    writeFileSync(file, `registries: {down: {kind: consul, url: "http://${await deadAddress()}", export: [exported]}}`);
+    const file = scratch.write(
+      'down.yaml',
+      `registries: {down: {kind: consul, url: "http://${await deadAddress()}", export: [exported]}}`,
+    );
     const sync = await startSync(file, 'sync paused');
     await rollcall('drain', 'exported', '--all');
     expect(await rollcall('drain', 'unrelated', '--all', '--wait', '30s')).toMatchObject({ exitCode: 0 });
@@ -215,7 +187,7 @@ describe('rollcall sync', () => {
     const instance = { service: 'leaves', id: 'a', endpoints: [{ protocol: 'http', address: '10.0.0.2', port: 1 }] };
     const session = client.openSession();
     await Promise.all([client.config.put('away', JSON.stringify(status), options), session.register(instance)]);
-    const retired = await session.retire(instance);
+    const retired = await own.clock.advanceDuring(session.retire(instance));
     await Promise.all([session.close(), client.config.delete('away', options)]);
     expect(retired).toMatchObject({ existed: true, unacknowledgedWatchers });
   });
@@ -224,7 +196,7 @@ describe('rollcall sync', () => {
     await addHere('wide-1', 'a', 1);
     const first = await startSync(configFile('narrowed', '"wide-*"'));
     await expect
-      .poll(() => rollcall('config', 'get', 'narrowed', '--namespace', 'rollcall-sync'), patiently)
+      .poll(() => rollcall('config', 'get', 'narrowed', '--namespace', 'rollcall-sync'))
       .toMatchObject({ stdout: expect.stringContaining('wide-*') });
     await stop(first);
     await addHere('wide-2', 'a', 2);
@@ -246,18 +218,17 @@ describe('rollcall sync', () => {
       const names = (prefix: string, length: number) =>
         Array.from({ length }, (_, i) => `${prefix}${i}-`.padEnd(128, 'x'));
       const exported = names('in', exports);
-      const file = scratch.file(`${name}.yaml`);
-      const other = {
+      const settings = {
         kind: 'consul',
         url,
         export: exported,
         except: names('out', exceptions).map((each) => each.padEnd(bytes, 'x')),
       };
-      writeFileSync(file, JSON.stringify({ registries: { [name]: other } }));
+      const file = scratch.write(`${name}.yaml`, JSON.stringify({ registries: { [name]: settings } }));
       const sync = await startSync(file);
       const read = async () =>
         confirmedIn((await client.config.get(name, { namespace: 'rollcall-sync' })).entry?.text ?? '');
-      await expect.poll(async () => (await read()).revision, patiently).toBeGreaterThan(0);
+      await expect.poll(async () => (await read()).revision).toBeGreaterThan(0);
       expect((await read()).services).toEqual(exported.slice(0, confirmed));
       await stop(sync);
       await client.config.delete(name, { namespace: 'rollcall-sync' });
@@ -273,9 +244,7 @@ describe('rollcall sync', () => {
     const [real, copy] = await find();
     expect([real?.endpoints[0]?.port, copy?.id]).toEqual([9, 'b@ids']);
     await addThere('db', 'b', 3);
-    await expect
-      .poll(find, patiently)
-      .toMatchObject([real, { incarnation: copy?.incarnation, endpoints: [{ port: 3 }] }]);
+    await expect.poll(find).toMatchObject([real, { incarnation: copy?.incarnation, endpoints: [{ port: 3 }] }]);
   });
 
   it('renews the lease of its copies for 72 hours after the last response from the source', async () => {
@@ -295,9 +264,7 @@ describe('rollcall sync', () => {
       clock.advance(ms);
       // A poll that is already in flight may write once more.
       const written = put.mock.calls.length + 2;
-      await expect
-        .poll(() => (clock.advance(linkTimes.statusMs), put.mock.calls.length), patiently)
-        .toBeGreaterThan(written);
+      await expect.poll(() => (clock.advance(linkTimes.statusMs), put.mock.calls.length)).toBeGreaterThan(written);
       return renew.mock.calls.splice(0).filter(([asked]) => asked.leaseId === leaseId).length;
     };
     expect(await renewalsAfter(0)).toBeGreaterThan(0);
@@ -311,18 +278,17 @@ describe('rollcall sync', () => {
 
 it('exports the missing instances of `fail-open full`, until their port closes', async () => {
   const listener = createServer((socket) => socket.destroy());
-  await once(listener.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void listener.close());
-  const endpoints = [{ address: '127.0.0.1', port: (listener.address() as AddressInfo).port }];
+  const endpoints = [{ address: '127.0.0.1', port: await listen(listener) }];
   await client.setPolicy('silent', { failOpen: 'full' });
   await startSync(configFile('missing', 'silent'));
   await client.register({
     instance: { service: 'silent', id: 'a', endpoints, tags: ['primary'] },
     lifetime: { ttlMs: 1_000 },
   });
-  await expect.poll(() => entriesAt(url, 'silent?passing'), patiently).toMatchObject([{ Service: { Tags: [] } }]);
+  await expect.poll(() => entriesAt(url, 'silent?passing')).toMatchObject([{ Service: { Tags: [] } }]);
   listener.close();
-  await expect.poll(() => calledThere('silent'), patiently).toEqual([]);
+  await own.clock.advanceUntil(async () => expect(await calledHere('silent')).toEqual([]));
+  await expect.poll(() => calledThere('silent')).toEqual([]);
 });
 
 describe('rollcall import and export', () => {
@@ -381,8 +347,10 @@ describe('rollcall import and export', () => {
     await addThere('Cart_API', 'a', 1);
     await addThere('Cart_API', 'b', 2);
     const args = ['import', `--from=consul=${url}`, '--service', 'cart*'];
-    const planned = new RollcallProcess(['--server', server, ...args, '--dry-run']);
-    await planned.says('+ cart_api/a@consul\n+ cart_api/b@consul\nwould copy 2 instances from consul; 0 unchanged');
+    const { stderr, stdout } = await rollcall(...args, '--dry-run');
+    expect(stdout + stderr).toContain(
+      '+ cart_api/a@consul\n+ cart_api/b@consul\nwould copy 2 instances from consul; 0 unchanged',
+    );
     expect(await calledHere('cart_api')).toEqual([]);
     await rollcall(...args);
     expect((await client.discover({ service: 'cart_api' })).instances).toMatchObject([{ leaseId: 0, tags: ['t'] }, {}]);
@@ -398,34 +366,27 @@ describe('rollcall import and export', () => {
     await addHere('pay', 'a', 1);
     const args = ['export', '--to', `consul=${url}`, '--name', 'prod', '--service', 'pay', '--prune'];
     await rollcall(...args);
-    const staging = ['--server', (await startMember()).address, ...args];
-    expect(await cli(...staging)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('--take-over') });
+    const staging = await startCluster();
+    expect(await staging.cli(args)).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('--take-over') });
     expect(await calledThere('pay')).toEqual(['pay:a@rollcall']);
-    await cli(...staging, '--take-over');
+    await staging.cli([...args, '--take-over']);
     expect(await calledThere('pay')).toEqual([]);
   });
 
   it('export no instance of a backup that newer ones have replaced', async () => {
-    const register = (at: string, port: number) =>
-      cli(
-        '--server',
-        at,
-        ...`register old --id i${port} --version v${port} --ttl 1h --endpoint main=http://10.0.0.2:${port}`.split(' '),
-      );
-    await register(server, 1);
-    await rollcall('snapshot', 'save', scratch.file('backup'));
-    const restored = new Cluster({ directory: scratch.path, members: await planMembers(1) });
-    onTestFinished(() => restored.stop());
-    await cli('snapshot', 'restore', scratch.file('backup'), '--config', scratch.file('a.yaml'));
+    const register = (port: number): string =>
+      `register old --id i${port} --version v${port} --ttl 1h --endpoint main=http://10.0.0.2:${port}`;
+    await own.must(register(1));
+    await own.must(`snapshot save ${scratch.file('backup')}`);
+    const restored = await planCluster();
+    await restored.must(`snapshot restore ${scratch.file('backup')} --config ${restored.configurationFileOf('a')}`);
     restored.startAll();
-    await restored.leader(50_000);
-    const at = restored.clientAddresses.join();
-    await register(at, 2);
-    expect((await cli('--server', at, 'history', 'old')).stdout).toContain('i2');
-    expect((await cli('--server', at, 'route', 'old')).stdout).toMatch(/v1 +- +0%.*\nv2 +- +100%/);
+    await restored.ready();
+    await restored.must(register(2));
+    expect(await restored.must('history old')).toContain('i2');
+    expect(await restored.must('route old')).toMatch(/v1 +- +0%.*\nv2 +- +100%/);
     // The command would get no lock until a minute after the restore.
-    const source = new RollcallClient({ servers: at });
-    onTestFinished(() => source.close());
+    const source = restored.client();
     const { clusterId: cluster } = await source.status();
     const remote = { clock: new ManualClock(), cluster, config: registry({ export: ['old'] }) } as unknown as Remote;
     const first = await new RollcallSource(source, remote).follow(new AbortController().signal).next();

@@ -1,17 +1,11 @@
-import { writeFileSync } from 'node:fs';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { readText } from '../../kit/project/project.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 import { serve } from '../../kit/support/sync/helpers.ts';
 
 it('a file without `export` only reads its registry, and `sync remove` does not contact it', async () => {
-  const scratch = new Scratch();
-  onTestFinished(() => scratch.remove());
-  const { address, process: member } = await startDev();
-  onTestFinished(() => member.kill());
-  const rollcall = (line: string) => cli('--server', address, ...line.split(' '));
+  const cluster = await startCluster();
   const recorded = JSON.parse(readText('test/integration/sync/recorded/nacos.json')) as Record<string, object>;
   const methods = new Set<string>();
   let isShutDown = false;
@@ -19,19 +13,15 @@ it('a file without `export` only reads its registry, and `sync remove` does not 
     methods.add(method);
     return isShutDown ? void response.destroy() : recorded[pathname.includes('/service/') ? 'services' : 'instances'];
   });
-  const file = scratch.file('sync.yaml');
-  writeFileSync(file, `registries: {old: {kind: nacos, url: "${url}", import: ["*"]}}`);
-  expect((await rollcall('register web --id 1 --persistent --endpoint main=http://127.0.0.1:1')).stdout).toContain(
-    'web',
-  );
+  const file = cluster.scratch.write('sync.yaml', `registries: {old: {kind: nacos, url: "${url}", import: ["*"]}}`);
+  await cluster.must('register web --id 1 --persistent --endpoint main=http://127.0.0.1:1');
 
-  const sync = new RollcallProcess(['--server', address, 'sync', '--config', file]);
-  onTestFinished(() => sync.kill());
+  const sync = new RollcallProcess(['sync', '--config', file], cluster.environment);
   await sync.says('wrote copies');
   sync.signal('SIGTERM');
-  await expect.poll(() => sync.process.exitCode, { timeout: 30_000 }).toBe(0);
+  expect(await sync.exitCode).toBe(0);
   isShutDown = true;
-  expect((await rollcall(`sync remove old --config ${file}`)).stdout).toMatch(/removed 1 copy .*\nremoved 0 copies/);
+  expect((await cluster.cli(`sync remove old --config ${file}`)).stdout).toMatch(/removed 1 copy .*\nremoved 0 copies/);
   expect([...methods]).toEqual(['GET']);
-  expect((await rollcall(`export --to etcd=${url}`)).stderr).toContain('--format is required for an export');
+  expect((await cluster.cli(`export --to etcd=${url}`)).stderr).toContain('--format is required for an export');
 });

@@ -1,29 +1,18 @@
-import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
-const tokenFile = scratch.file('token');
+const tokenFile = scratch.write('token', 'of-the-file\n');
 const seen: (string | undefined)[] = [];
-let member: FakeMember;
-
-beforeAll(async () => {
-  writeFileSync(tokenFile, 'of-the-file\n');
-  member = await FakeMember.start({
-    admit: (authorization) => {
-      seen.push(authorization);
-      return undefined;
-    },
-    unary: () => v1.ListServicesResponse.encode({ header: { revision: 7, member: 'a' } }),
-  });
+const member = await FakeMember.start({
+  admit: (authorization) => void seen.push(authorization),
+  unary: () => v1.ListServicesResponse.encode({ header: { revision: 7, member: 'a' } }),
 });
+cleanUp(() => member.kill());
 beforeEach(() => void seen.splice(0));
-afterAll(() => {
-  member.kill();
-  scratch.remove();
-});
 
 async function run(args: readonly string[], environment: NodeJS.ProcessEnv): Promise<RollcallProcess> {
   const command = new RollcallProcess(args, { ROLLCALL_SERVER: member.address, ...environment });

@@ -1,72 +1,61 @@
 // Failed calls: both the client library's error and `rollcall trace` explain the cause.
-import { execFile } from 'node:child_process';
 import dns from 'node:dns';
-import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import { createServer as createTlsServer } from 'node:https';
-import type { AddressInfo, Server } from 'node:net';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
+import { syncBuiltinESMExports } from 'node:module';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { SystemClock } from '../../../src/base/system-clock.ts';
+import type { InstanceInput } from '../../../src/client/types.ts';
+import { createCa, issue } from '../../../src/server/certificate-authority.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 import { ChattyService } from '../../kit/support/gateway/chatty-service.ts';
-import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { launcher } from '../../kit/processes/launcher.ts';
-import { type Place, startPlace } from '../../kit/support/remote/places.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
-let here: Place;
-const servers: Server[] = [];
-const ports = { plain: 0, tls: 0, http2: 0, none: 0 };
-let caFile: string;
+const cluster = await startCluster();
+const client = cluster.client();
+const nowMs = Date.now();
+const ca = await createCa('Test', nowMs);
+const { certificate: cert, key } = await issue(ca, {
+  name: 'x',
+  uri: 'rollcall://client/x',
+  hosts: ['127.0.0.1'],
+  nowMs,
+});
+const plain = await serveHttp(({ url = '' }, response) => {
+  if (url === '/hang') return;
+  if (url === '/stall') return void response.write('part');
+  if (url === '/break') return void response.write('part', () => response.destroy());
+  if (url === '/events') return void response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':');
+  if (url.startsWith('/to?')) return void response.writeHead(302, { location: url.slice(4) }).end();
+  if (url === '/loop') return void response.writeHead(302, { location: url }).end();
+  response.writeHead(Number(url.slice(1)) || 200, url === '/large' ? { large: 'x'.repeat(100_000) } : {}).end();
+});
+const ports = {
+  plain,
+  tls: await listen(createTlsServer({ cert, key }, (_request, response) => response.end())),
+  http2: await listen(createHttp2Server()),
+  none: await closedPort(),
+};
 
-async function portOf(server: Server): Promise<number> {
-  servers.push(server);
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return (server.address() as AddressInfo).port;
+// The command times its steps by the system's clock, where a stall would use up a short timeout.
+beforeEach(
+  () =>
+    void vi
+      .spyOn(SystemClock.prototype, 'setTimer')
+      .mockImplementation((ms, callback) => cluster.clock.setTimer(ms, callback)),
+);
+
+async function put(service: string, port: number, more: Partial<InstanceInput> = {}, protocol = 'http') {
+  const endpoints = [{ name: 'main', protocol, address: '127.0.0.1', port }];
+  await client.register({ instance: { service, id: `i${port}`, endpoints, ...more }, lifetime: { persistent: true } });
 }
 
-beforeAll(async () => {
-  here = await startPlace('home');
-  const folder = new ClusterFolder(join(here.directory, 'tls'), Date.now());
-  await folder.addAuthorities();
-  const files = await folder.addInitialMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, []);
-  const [cert, key] = ['member.crt', 'member.key'].map((name) => readFileSync(join(files, name)));
-  caFile = join(files, 'members-ca.crt');
-  const plain = createServer(({ url = '' }, response) => {
-    if (url === '/hang') return;
-    if (url === '/stall') return void response.write('part');
-    if (url === '/break') return void response.write('part', () => response.destroy());
-    if (url === '/events') return void response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':');
-    if (url.startsWith('/to?')) return void response.writeHead(302, { location: url.slice(4) }).end();
-    if (url === '/loop') return void response.writeHead(302, { location: url }).end();
-    response.writeHead(Number(url.slice(1)) || 200, url === '/large' ? { large: 'x'.repeat(100_000) } : {}).end();
-  });
-  ports.plain = await portOf(plain);
-  ports.tls = await portOf(createTlsServer({ cert, key }, (_request, response) => response.end()));
-  ports.http2 = await portOf(createHttp2Server());
-  [ports.none = 0] = await freePorts(1);
-});
-afterAll(async () => {
-  for (const server of servers) server.close();
-  await here?.stop();
-});
-
-/** Fails the command's name lookups, which would otherwise depend on the machine's DNS server. */
-const withoutDns = `--import=data:text/javascript,${encodeURIComponent(`import dns from 'node:dns/promises';
-  dns.lookup = () => Promise.reject(Object.assign(new Error('not found'), { code: 'ENOTFOUND' }));`)}`;
-
-function trace(...args: readonly string[]): Promise<{ readonly code: unknown; readonly text: string }> {
-  const env = { ...process.env, NODE_EXTRA_CA_CERTS: args[0] === 'trusted' ? caFile : undefined };
-  const node = args[0] === 'named' ? [withoutDns] : [];
-  return new Promise((resolve) => {
-    execFile(
-      process.execPath,
-      [...node, launcher, 'trace', ...args, '--server', here.address],
-      { env },
-      (error, out, err) => resolve({ code: error?.code ?? 0, text: out + err }),
-    );
-  });
+async function trace(...args: readonly string[]): Promise<{ readonly code: number; readonly text: string }> {
+  const { exitCode, stderr, stdout } = await cluster.cli(['trace', ...args]);
+  return { code: exitCode, text: stdout + stderr };
 }
 
 it.each([
@@ -77,9 +66,9 @@ it.each([
   ['protocol', 'http2', 'http', '/', 'answer', 'it speaks another protocol'],
   ['large', 'plain', 'http', '/large', 'answer', 'the headers of its answer are too large'],
 ] as const)('%s: both name service, instance and reason', async (service, port, protocol, path, step, what) => {
-  await here.put(service, ports[port], {}, protocol);
+  await put(service, ports[port], {}, protocol);
   const named = `instance i${ports[port]} of ${service} at 127.0.0.1:${ports[port]}: ${what}`;
-  const error: unknown = await here.client.fetch(service, path).catch((thrown: unknown) => thrown);
+  const error: unknown = await client.fetch(service, path).catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(TypeError);
   expect(error).toMatchObject({
     message: 'fetch failed',
@@ -92,23 +81,32 @@ it.each([
 
 it('name: both say that the host is not known', async () => {
   const address = 'no-such-host.invalid';
-  await here.put('named', 80, { endpoints: [{ name: 'main', protocol: 'http', address, port: 80 }] });
+  await put('named', 80, { endpoints: [{ name: 'main', protocol: 'http', address, port: 80 }] });
   const notFound = Object.assign(new Error('not found'), { code: 'ENOTFOUND' });
   vi.spyOn(dns, 'lookup').mockImplementation(
     (...args) => void setImmediate(args.at(-1) as (error: Error) => void, notFound),
   );
+  const lookup = vi.spyOn(dns.promises, 'lookup').mockRejectedValue(notFound);
+  syncBuiltinESMExports();
+  cleanUp(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
   const named = `instance i80 of named at ${address}:80: its host name is not known here`;
-  await expect(here.client.fetch('named', '/')).rejects.toHaveProperty('cause.message', expect.stringContaining(named));
+  await expect(client.fetch('named', '/')).rejects.toHaveProperty('cause.message', expect.stringContaining(named));
   expect(await trace('named')).toMatchObject({ text: expect.stringMatching(/^name +\d+ ms +FAILED: its host name/m) });
+  expect(lookup).toHaveBeenCalledOnce();
 });
 
 it('shows each step of a successful call, and the excluded instances', async () => {
-  await here.put('trusted', ports.tls, { zone: 'near' }, 'https');
-  await Promise.all([here.put('trusted', ports.none, { zone: 'far' }), here.put('trusted', 1, { zone: 'near' })]);
-  await here.client.drain('trusted', { selector: { id: 'i1' }, reason: 'new disk' });
-  const { code, text } = await trace('trusted', '--from', 'near/me', '--output', 'json');
-  expect(code).toBe(0);
-  expect((JSON.parse(text) as { steps: unknown }).steps).toMatchObject([
+  await put('trusted', ports.tls, { zone: 'near' }, 'https');
+  await Promise.all([put('trusted', ports.none, { zone: 'far' }), put('trusted', 1, { zone: 'near' })]);
+  await client.drain('trusted', { selector: { id: 'i1' }, reason: 'new disk' });
+  // Only a new process reads this variable.
+  const environment = { ...cluster.environment, NODE_EXTRA_CA_CERTS: cluster.scratch.write('ca.pem', ca.certificate) };
+  const traced = new RollcallProcess(['trace', 'trusted', '--from', 'near/me', '--output', 'json'], environment);
+  expect(await traced.exitCode).toBe(0);
+  expect((JSON.parse(traced.stdout + traced.stderr) as { steps: unknown }).steps).toMatchObject([
     { step: 'registry', text: expect.stringMatching(/^member a, .* old: 2 of 3 can be called$/) },
     { step: 'left-out', text: expect.stringMatching(/^i1: drained by .*new disk$/) },
     { step: 'instance', text: `i${ports.tls} at 127.0.0.1:${ports.tls}, https, in near` },
@@ -120,11 +118,11 @@ it('shows each step of a successful call, and the excluded instances', async () 
 });
 
 it('reports error responses and timeouts', async () => {
-  await here.put('web', ports.plain);
+  await put('web', ports.plain);
   const [denied, large, late] = await Promise.all([
     trace('web', '--path', '/403'),
     trace('web', '--path', '/413'),
-    trace('web', '--path', '/hang', '--timeout', '5s'),
+    trace('web', '--path', '/hang', '--timeout', '1s'),
   ]);
   expect(denied).toEqual({ code: 5, text: expect.stringMatching(/403 Forbidden\n.*credentials/) });
   expect(large).toEqual({ code: 5, text: expect.stringContaining('the call is too large') });
@@ -132,17 +130,17 @@ it('reports error responses and timeouts', async () => {
 });
 
 it('reports that no instance is callable', async () => {
-  await here.put('drained', 1);
-  await here.client.drain('drained', { selector: { id: 'i1' }, reason: 'repair' });
+  await put('drained', 1);
+  await client.drain('drained', { selector: { id: 'i1' }, reason: 'repair' });
   expect(await trace('drained')).toEqual({ code: 3, text: expect.stringMatching(/left-out +- +i1: drained .*repair/) });
   expect(await trace('unheard')).toEqual({ code: 3, text: expect.stringContaining('FAILED: member a') });
 });
 
 it('sends a health check to a gRPC service', async () => {
   const chatty = await ChattyService.start();
-  onTestFinished(() => chatty.kill());
-  const all = { healthy: here.member.client, bare: chatty.port, mistaken: ports.plain };
-  for (const [service, port] of Object.entries(all)) await here.put(service, port, {}, 'grpc');
+  cleanUp(() => chatty.kill());
+  const all = { healthy: cluster.member().client, bare: chatty.port, mistaken: ports.plain };
+  for (const [service, port] of Object.entries(all)) await put(service, port, {}, 'grpc');
   expect(await Promise.all(Object.keys(all).map((service) => trace(service)))).toEqual([
     { code: 0, text: expect.stringContaining('says SERVING') },
     { code: 0, text: expect.stringContaining('has no health service') },
@@ -151,7 +149,7 @@ it('sends a health check to a gRPC service', async () => {
 });
 
 it('calls each instance, or the one that --id names', async () => {
-  await Promise.all([here.put('mixed', ports.plain), here.put('mixed', ports.none)]);
+  await Promise.all([put('mixed', ports.plain), put('mixed', ports.none)]);
   const { code, text } = await trace('mixed');
   expect([code, text.match(/200 OK|FAILED/g)?.sort()]).toEqual([5, ['200 OK', 'FAILED']]);
   expect(await trace('mixed', '--id', `i${ports.plain}`)).toMatchObject({ code: 0 });
@@ -167,13 +165,13 @@ it.each([
   ['/to?http://[::1]:CLOSED/', 0, /not followed/],
   ['/loop', 5, /redirects more than 5 times/],
 ])('follows the response to %s to its end', async (path, code, pattern) => {
-  await here.put('web', ports.plain);
-  const timeout = path === '/stall' ? '5s' : '50s';
+  await put('web', ports.plain);
+  const timeout = path === '/stall' ? '1s' : '50s';
   const result = await trace('web', '--path', path.replace('CLOSED', `${ports.none}`), '--timeout', timeout);
   expect(result).toEqual({ code, text: expect.stringMatching(pattern) });
 });
 
 it('names the namespace that has the service', async () => {
-  await here.put('staged', ports.plain, { namespace: 'staging' });
+  await put('staged', ports.plain, { namespace: 'staging' });
   expect(await trace('staged')).toEqual({ code: 3, text: expect.stringContaining('add --namespace staging') });
 });

@@ -1,32 +1,17 @@
-import { writeFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
-import { afterAll, afterEach, describe, expect, inject, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
-const scratch = new Scratch();
-const started: RollcallProcess[] = [];
-const address = inject('members');
-const client = new RollcallClient({ servers: address.split(',') });
+const cluster = await startCluster();
+const { scratch } = cluster;
+const client = cluster.client();
 
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((each) => each.kill()));
-});
-
-afterAll(async () => {
-  client.close();
-  scratch.remove();
-});
-
-function watch(...args: readonly string[]): RollcallProcess {
-  const each = new RollcallProcess(['watch', ...args], { ROLLCALL_SERVER: address });
-  started.push(each);
-  return each;
-}
+const watch = (...args: readonly string[]) => new RollcallProcess(['watch', ...args], cluster.environment);
 
 async function register(service: string, id: string, tags: readonly string[] = []): Promise<number> {
   const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
@@ -35,14 +20,6 @@ async function register(service: string, id: string, tags: readonly string[] = [
     lifetime: { persistent: true },
   });
   return header.revision;
-}
-
-/** Waits for a complete list: the watchers of a stalled member are left out. */
-function watchersOf(...query: Parameters<RollcallClient['listWatchers']>) {
-  return until(async () => {
-    const { silentMembers, watchers } = await client.listWatchers(...query);
-    return silentMembers.length === 0 ? watchers : undefined;
-  }, 'the watchers of all members');
 }
 
 /** A program that appends its input to a file, one line per run, and then runs `more`. */
@@ -71,15 +48,13 @@ describe('rollcall watch -- CMD', () => {
   it('runs CMD with the current instances at the start and after each change, until stopped', async () => {
     await register('plain', 'a');
     const each = watch('plain', ...taking('plain'));
-    await until(() => told('plain').length === 1, 'the first run', 50_000);
+    await until(() => told('plain').length === 1, 'the first run');
     const revision = await register('plain', 'b');
-    await until(() => told('plain').length === 2, 'the second run', 50_000);
-    const { header } = await client.deregister({ service: 'plain', id: 'a' });
-    await until(() => told('plain').length === 3, 'the third run', 50_000);
+    await until(() => told('plain').length === 2, 'the second run');
+    await client.deregister({ service: 'plain', id: 'a' });
+    await until(() => told('plain').length === 3, 'the third run');
     expect(told('plain').map(ids)).toEqual([['a'], ['a', 'b'], ['b']]);
-    // The writes of other tests may advance the revision before the run starts.
-    expect(told('plain')[1]?.revision).toBeGreaterThanOrEqual(revision);
-    expect(told('plain')[1]?.revision).toBeLessThan(header.revision);
+    expect(told('plain')[1]?.revision).toBe(revision);
     each.signal('SIGINT');
     expect([await each.exitCode, each.stdout, each.stderr]).toEqual([0, '', '']);
   });
@@ -88,11 +63,11 @@ describe('rollcall watch -- CMD', () => {
     const gate = JSON.stringify(scratch.file('gate'));
     const more = `const wait = () => existsSync(${gate}) || setTimeout(wait, 10); wait();`;
     watch('busy', ...taking('busy', more));
-    await until(() => told('busy').length === 1, 'the first run', 50_000);
+    await until(() => told('busy').length === 1, 'the first run');
     for (let i = 0; i < 20; i += 1) await register('busy', `i${i}`);
     expect(told('busy')).toHaveLength(1);
-    writeFileSync(scratch.file('gate'), '');
-    await until(() => told('busy').at(-1)?.instances.length === 20, 'all of them', 50_000);
+    scratch.write('gate', '');
+    await until(() => told('busy').at(-1)?.instances.length === 20, 'all of them');
     expect(told('busy').length).toBeLessThanOrEqual(3);
   });
 
@@ -100,11 +75,11 @@ describe('rollcall watch -- CMD', () => {
     await register('tagged', 'a', ['blue']);
     await register('tagged', 'b');
     watch('tagged', '--tag', 'blue', ...taking('tagged'));
-    await until(() => told('tagged').length === 1, 'the first run', 50_000);
+    await until(() => told('tagged').length === 1, 'the first run');
     await register('tagged', 'c', ['blue']);
-    await until(() => told('tagged').length === 2, 'the second run', 50_000);
+    await until(() => told('tagged').length === 2, 'the second run');
     await register('tagged', 'a');
-    await until(() => told('tagged').length === 3, 'the third run', 50_000);
+    await until(() => told('tagged').length === 3, 'the third run');
     expect(told('tagged').map(ids)).toEqual([['a'], ['a', 'c'], ['c']]);
   });
 
@@ -112,7 +87,7 @@ describe('rollcall watch -- CMD', () => {
     const each = watch('failing', ...taking('failing', 'process.exit(3)'));
     await each.says('exited with 3; waiting for the next change\n');
     await register('failing', 'a');
-    await until(() => told('failing').length === 2, 'the second run', 50_000);
+    await until(() => told('failing').length === 2, 'the second run');
     expect(each.running).toBe(true);
   });
 
@@ -121,39 +96,38 @@ describe('rollcall watch -- CMD', () => {
     const more = `const gate = ${JSON.stringify(scratch.file('code-'))} + told.instances.length;
       setInterval(() => [0, 1].forEach((code) => existsSync(gate + '-' + code) && process.exit(code)), 10);`;
     const last = `readFileSync(${JSON.stringify(scratch.file('acked'))}, 'utf8').trim().split('\\n').at(-1)`;
-    const finish = (run: number, code: number): void => writeFileSync(scratch.file(`code-${run}-${code}`), '');
-    const acknowledged = async () => (await watchersOf('acked'))[0]?.acknowledgedRevision;
+    const finish = (run: number, code: number) => scratch.write(`code-${run}-${code}`, '');
+    const acknowledged = async () => (await client.listWatchers('acked')).watchers[0]?.acknowledgedRevision;
     const first = await register('acked', 'a');
     const each = watch('acked', '--obeys-routes', ...taking('acked', `const told = JSON.parse(${last}); ${more}`));
-    await until(() => told('acked').length === 1, 'the first run', 50_000);
+    await until(() => told('acked').length === 1, 'the first run');
     const second = await register('acked', 'b');
-    expect(await watchersOf('acked')).toMatchObject([{ acknowledgedRevision: 0, obeysRoutes: true }]);
+    expect((await client.listWatchers('acked')).watchers).toMatchObject([
+      { acknowledgedRevision: 0, obeysRoutes: true },
+    ]);
     finish(1, 0);
-    await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(first);
+    await expect.poll(acknowledged).toBeGreaterThanOrEqual(first);
     finish(2, 1);
     await each.says('exited with 1');
     expect(await acknowledged()).toBeLessThan(second);
     finish(3, 0);
     const third = await register('acked', 'c');
-    await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(third);
+    await expect.poll(acknowledged).toBeGreaterThanOrEqual(third);
   });
 
   it('acknowledges nothing by reconnecting after CMD has failed', async () => {
-    const [host = '', port = ''] = (address.split(',')[0] ?? '').split(':');
     const sockets: Socket[] = [];
     const proxy = createServer((socket) => {
       sockets.push(socket);
-      pipeline(socket, connect(Number(port), host), socket, () => undefined);
+      pipeline(socket, connect(cluster.member().client, '127.0.0.1'), socket, () => undefined);
     });
-    onTestFinished(() => void proxy.close());
-    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
-    const server = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    const server = `127.0.0.1:${await listen(proxy)}`;
     const revision = await register('reconnected', 'a');
     const each = watch('reconnected', '--server', server, ...taking('reconnected', 'process.exit(1)'));
     await each.says('exited with 1');
     for (const socket of sockets) socket.destroy();
-    await until(() => told('reconnected').length === 2, 'the run after the reconnection', 50_000);
-    const watchers = await watchersOf('reconnected', { behindRevision: revision });
+    await until(() => told('reconnected').length === 2, 'the run after the reconnection');
+    const { watchers } = await client.listWatchers('reconnected', { behindRevision: revision });
     expect(watchers).toMatchObject([{ acknowledgedRevision: 0 }]);
   });
 
@@ -184,15 +158,17 @@ describe('rollcall watch -- CMD', () => {
     expect(polite.stdout).toBe('trapped\nSIGTERM\n');
   });
 
-  it('rejects conflicting options', async () => {
-    const wrong = [
-      watch('x', '--since', '1', '--', 'true'),
-      watch('x', '--exit-on-error'),
-      watch('x', '--cluster-id', 'a'.repeat(32)),
-      watch('x', '--prefix', 'y', '--once'),
-      watch('x', '--'),
-    ];
-    expect(await Promise.all(wrong.map((each) => each.exitCode))).toEqual([2, 2, 2, 2, 2]);
-    for (const each of wrong) expect(each.stderr).toMatch(/^error: .+\nnext: .{10}/);
+  it('gives CMD a document for a prefix too', async () => {
+    await register('prefixed', 'a');
+    await cluster.must(['watch', '--prefix', 'pre', '--once', ...taking('prefix')]);
+    expect(told('prefix').map(ids)).toEqual([['a']]);
   });
+
+  it.each(['--since 1 -- true', '--exit-on-error', `--cluster-id ${'a'.repeat(32)}`, '--prefix y --once', '--'])(
+    'rejects the options %s',
+    async (options) => {
+      const { exitCode, stderr } = await cluster.cli(`watch x ${options}`);
+      expect([exitCode, stderr]).toEqual([2, expect.stringMatching(/^error: .+\nnext: .{10}/)]);
+    },
+  );
 });

@@ -1,41 +1,27 @@
-import { writeFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
-import { afterAll, beforeAll, beforeEach, describe, expect, inject, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { Captured, startCli, testIo } from '../../kit/fixtures/run-cli.ts';
-import { cli, cliWith } from './steady-cli.ts';
+import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 
-const scratch = new Scratch();
+const cluster = await startCluster();
+const { scratch } = cluster;
 let namespaces = 0;
 
-const config = (...args: readonly string[]) => cli('config', ...args);
-const told = async (...args: readonly string[]) => {
-  const { exitCode, stderr, stdout } = await config(...args);
-  expect([args.join(' '), exitCode, stderr]).toEqual([args.join(' '), exitCodes.ok, stderr]);
-  return stdout;
-};
+beforeEach(() => void vi.stubEnv('ROLLCALL_NAMESPACE', `test-${++namespaces}`));
+cleanUp(() => vi.unstubAllEnvs());
 
-beforeAll(() => {
-  vi.stubEnv('ROLLCALL_SERVER', inject('members'));
-});
-
-beforeEach(() => {
-  vi.stubEnv('ROLLCALL_NAMESPACE', `config-cli-${++namespaces}`);
-});
-
-afterAll(() => {
-  vi.unstubAllEnvs();
-  scratch.remove();
-});
+const config = (...args: readonly string[]) => cluster.cli(['config', ...args]);
+const told = (...args: readonly string[]) => cluster.must(['config', ...args]);
 
 /** The output of a command on a terminal. */
 async function onTerminal(...args: readonly string[]): Promise<string> {
   const stdout = Object.assign(new Captured(), { isTTY: true });
   const stderr = new Captured();
-  await runCli(['config', ...args], testIo({ stdout, stderr }));
+  await runCli(['--server', cluster.servers, 'config', ...args], testIo({ stdout, stderr }));
   return stdout.text + stderr.text;
 }
 
@@ -44,19 +30,19 @@ describe('rollcall config get', () => {
     await config('set', 'web/timeout', '30s');
     expect(await config('get', 'web/timeout')).toEqual({ exitCode: exitCodes.ok, stdout: '30s', stderr: '' });
     const bytes = Buffer.from([0, 255, 10, 27, 200]);
-    writeFileSync(scratch.file('bytes'), bytes);
-    await told('set', 'web/bytes', '--file', scratch.file('bytes'));
+    await told('set', 'web/bytes', '--file', scratch.write('bytes', bytes));
     const stdout = new PassThrough();
-    expect(await runCli(['config', 'get', 'web/bytes'], testIo({ stdout }))).toBe(exitCodes.ok);
+    expect(await runCli(['--server', cluster.servers, 'config', 'get', 'web/bytes'], testIo({ stdout }))).toBe(
+      exitCodes.ok,
+    );
     expect(stdout.read()).toEqual(bytes);
   });
 
   it('writes no control characters or binary data to a terminal', async () => {
-    await cliWith('a\tb\u001b[2J\nc\n', 'config', 'set', 'evil', '-');
+    await cluster.cli('config set evil -', 'a\tb\u001b[2J\nc\n');
     expect(await onTerminal('get', 'evil')).toBe('a\tb\ufffd[2J\nc\n');
     expect(await told('list')).toContain('a\ufffdb\ufffd[2J (and 1 more)');
-    writeFileSync(scratch.file('bytes'), Buffer.from([0, 1]));
-    await told('set', 'bytes', '--file', scratch.file('bytes'));
+    await told('set', 'bytes', '--file', scratch.write('bytes', Buffer.from([0, 1])));
     expect(await onTerminal('get', 'bytes')).toMatch(
       /^error: the value of bytes is binary \(2 B\)\nnext: .+ > FILE\n$/,
     );
@@ -98,7 +84,7 @@ describe('a release', () => {
       'with a chance of 80 %\nto see which',
     );
     for (const id of ['store-1', 'store-2']) {
-      await cli('register', 'store', '--id', id, '--endpoint', 'main=http://127.0.0.1:1', '--ttl', '60s');
+      await cluster.must(`register store --id ${id} --endpoint main=http://127.0.0.1:1 --ttl 60s`);
     }
     const release = async (share: string): Promise<string> =>
       (await config('release', 'shop/a', '--service', 'store', '--share', share)).stderr;
@@ -180,7 +166,7 @@ describe('a secret', () => {
   it('is shown only with --reveal, and stays secret when it changes', async () => {
     await told('set', 'password', 'hunter2', '--secret');
     await told('set', 'password', 'hunter3');
-    const watch = startCli('config', 'watch');
+    const watch = cluster.startCli('config watch');
     await until(() => watch.stdout().includes('password'), 'the first keys');
     watch.interrupt();
     await watch.exitCode;
@@ -208,7 +194,7 @@ describe('a secret', () => {
 
 describe('rollcall config set', () => {
   it('reads a value from standard input or after --, and warns of a trailing newline', async () => {
-    const { stderr } = await cliWith('x\n', 'config', 'set', 'a', '-');
+    const { stderr } = await cluster.cli('config set a -', 'x\n');
     expect(stderr).toContain('the value ends with a newline');
     expect(await told('get', 'a')).toBe('x\n');
     await told('set', 'a', '--', '--verbose');
@@ -223,7 +209,7 @@ describe('rollcall config set', () => {
     ['a key with a tab', ['a\tb', '1'], exitCodes.usage],
     ['a value that is too long', ['a', '--file', 'long'], exitCodes.usage],
   ])('rejects %s and writes nothing', async (_, args, exitCode) => {
-    writeFileSync(scratch.file('long'), Buffer.alloc(512 * 1024 + 1));
+    scratch.write('long', Buffer.alloc(512 * 1024 + 1));
     await told('set', 'taken', '1');
     const refused = await config('set', ...args.map((arg) => (arg === 'long' ? scratch.file('long') : arg)));
     expect([refused.exitCode, refused.stderr]).toEqual([exitCode, expect.stringMatching(/^error: .+\nnext: .+\n$/)]);
@@ -243,8 +229,8 @@ describe('key history', () => {
   });
 
   it('records who, when and why, shows diffs, and supports rollback even after deletion', async () => {
-    await cliWith('a\nb\nc\n', 'config', 'set', 'conf', '-');
-    await cliWith('a\nB\nc\n', 'config', 'set', 'conf', '-', '--reason', 'louder');
+    await cluster.cli('config set conf -', 'a\nb\nc\n');
+    await cluster.cli('config set conf - --reason louder', 'a\nB\nc\n');
     expect(await told('history', 'conf')).toMatch(
       /^VERSION +WHEN +WHO +VALUE +WHY\n2 +\d{4}-\S+ +anonymous +a \(and 2 more\) +louder\n1 .+ -\n$/,
     );
@@ -264,7 +250,7 @@ describe('key history', () => {
 describe('rollcall config watch', () => {
   it('prints the keys, and then each change with its kind', async () => {
     await told('set', 'web/a', '1');
-    const watch = startCli('config', 'watch', 'web/');
+    const watch = cluster.startCli('config watch web/');
     await until(() => watch.stdout() !== '', 'the first keys');
     await told('set', 'other', '1');
     await told('set', 'web/a', '2');
@@ -276,37 +262,5 @@ describe('rollcall config watch', () => {
     expect(watch.stdout().replace(/, revision \d+/g, '')).toBe(
       '  web/a = 1  (version 1)\n~ web/a = 2  (version 2)\n+ web/b = 3  (version 1)\n- web/a  (version 3)\n',
     );
-  });
-});
-
-describe('rollcall config edit', () => {
-  it('saves the edited value without adding a trailing newline', async () => {
-    await told('set', 'a', 'one two');
-    vi.stubEnv('VISUAL', "sed -i -e 's/two/three/' -e '$a\\'");
-    expect((await config('edit', 'a')).stderr).toContain('a is set: version 2');
-    expect(await told('get', 'a')).toBe('one three');
-    expect((await config('edit', 'a')).stderr).toContain('nothing was changed');
-    vi.stubEnv('VISUAL', 'false');
-    expect((await config('edit', 'a')).exitCode).toBe(exitCodes.other);
-    expect(await told('history', 'a')).not.toContain('\n3 ');
-  });
-
-  it('writes nothing and keeps the text if somebody else has changed the key', async () => {
-    await told('set', 'a', 'one');
-    const script = scratch.file('editor.sh');
-    const { ROLLCALL_NAMESPACE, ROLLCALL_SERVER } = process.env;
-    writeFileSync(
-      script,
-      `echo mine > "$1"\nROLLCALL_SERVER=${ROLLCALL_SERVER} ROLLCALL_NAMESPACE=${ROLLCALL_NAMESPACE} ` +
-        `"${process.execPath}" dist/cli/launcher.cjs config set a theirs\n`,
-    );
-    vi.stubEnv('VISUAL', `sh ${script}`);
-    const { exitCode, stderr } = await config('edit', 'a');
-    expect(exitCode).toBe(exitCodes.conflict);
-    expect(await told('get', 'a')).toBe('theirs');
-    const [, kept = ''] = /your text is in (\S+)/.exec(stderr) ?? [];
-    const { readFileSync, rmSync } = await import('node:fs');
-    expect(readFileSync(kept, 'utf8')).toBe('mine\n');
-    rmSync(kept);
   });
 });

@@ -14,7 +14,6 @@ it('a user without a home directory is told which variable to set, and can then 
   onTestFinished(() => {
     homedir.mockRestore();
     syncBuiltinESMExports();
-    scratch.remove();
   });
   const login = { servers: ['127.0.0.1:7400'] };
   const rejection = expect.objectContaining({ hint: 'set HOME or XDG_CONFIG_HOME' });
@@ -29,7 +28,6 @@ it('a user without a home directory is told which variable to set, and can then 
 
 it.each(['default', 'prod'])('finds the token of %s after its folder has moved', (name) => {
   const scratch = new Scratch();
-  onTestFinished(() => scratch.remove());
   storeLogin({ HOME: scratch.file('old') }, name, 'secret', { servers: ['127.0.0.1:7400'] });
   renameSync(scratch.file('old/.config'), scratch.file('new'));
   const { tokenFile = '', tokenLink = '' } = readLogin({ XDG_CONFIG_HOME: scratch.file('new') }, name) ?? {};

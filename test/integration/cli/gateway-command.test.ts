@@ -1,23 +1,21 @@
-import { writeFileSync } from 'node:fs';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { FakeMember } from '../../kit/doubles/fake-member.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 
-const scratch = new Scratch();
+// Without a registry, a gateway waits for seconds before it listens.
+const cluster = await startCluster();
+const { scratch } = cluster;
 const file = scratch.file('gateway.yaml');
 
-afterAll(() => scratch.remove());
-
 /** `more` is appended to a minimal configuration. */
-function gateway(more: string) {
-  writeFileSync(file, `anonymous: true\nservices: { web: {} }\n${more}\n`);
-  return cli('gateway', '--config', file);
+function gateway(more: string, registry: string = `servers: [${cluster.servers}]`) {
+  scratch.write('gateway.yaml', `anonymous: true\nservices: { web: {} }\nregistry: { ${registry} }\n${more}\n`);
+  return cluster.cli(`gateway --config ${file}`);
 }
 
 it('a gateway reports the configuration file and key of an unreadable token file', async () => {
-  const { exitCode, stderr } = await gateway('registry: { tokenFile: /there/is/none }');
+  const { exitCode, stderr } = await gateway('', 'tokenFile: /there/is/none');
   expect(exitCode).toBe(exitCodes.usage);
   expect(stderr).toContain(`error: ${file}: registry.tokenFile: cannot be read: `);
   expect(stderr).toContain('\nnext: correct the file; ');
@@ -33,9 +31,7 @@ it.each([
 });
 
 it('a gateway says that its port is in use, and what to change', async () => {
-  const other = await FakeMember.start({});
-  const { exitCode, stderr } = await gateway(`listen: "${other.address}"`);
-  other.kill();
+  const { exitCode, stderr } = await gateway(`listen: 127.0.0.1:${await serveHttp(() => undefined)}`);
   expect(exitCode).toBe(exitCodes.other);
   expect(stderr).toMatch(
     /^error: cannot listen: listen EADDRINUSE: .+\nnext: free the port, or change the address in /,

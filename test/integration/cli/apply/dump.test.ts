@@ -2,10 +2,12 @@
 import { beforeAll, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { runCli } from '../../../../src/cli/program.ts';
+import { startCluster, type TestCluster } from '../../../kit/cluster/test-cluster.ts';
 import { Captured, testIo } from '../../../kit/fixtures/run-cli.ts';
-import { ApplyMember } from './apply-member.ts';
+import { succeeded } from './observations.ts';
 
-const [origin, empty] = [new ApplyMember(), new ApplyMember()];
+const [origin, empty] = await Promise.all([startCluster(), startCluster()]);
+const client = origin.client();
 const texts = [
   ...'1.10 on No y 007 0o7 1e3 1_000 1:30 null ~ True 2024-01-01 .inf << ='.split(' '),
   ...' a |a: b|a:|# a|*a|- a|---|“a”|\u00a0a|é😀|$value|"|a\u2028b|a, b'.split('|'),
@@ -25,7 +27,6 @@ const values = [
 ];
 
 beforeAll(async () => {
-  const { client } = origin;
   const namespace = 'only-settings';
   for (const [i, value] of values.entries()) await client.config.put(`v/${i}`, value, { namespace });
   for (const key of [...texts, 'v', 'v/', 'k'.repeat(2_048)]) await client.config.put(key, 'x', { namespace });
@@ -41,7 +42,8 @@ beforeAll(async () => {
   await client.register({ instance: { ...instance, endpoints, metadata, tags: texts, check }, lifetime });
   const headers = [{ name: 'X-Key', value: 'hunter2' }];
   await client.register({ instance: { service: 'keyed', endpoints, check: { kind: 'http', headers } }, lifetime });
-  for (const member of [origin, empty]) await member.must('remote add eu --servers 127.0.0.1:1');
+  await origin.must(`remote add eu --servers ${empty.servers}`);
+  await empty.must(`remote add eu --servers ${origin.servers}`);
   for (const line of [
     'register leased --id a --ttl 1h --endpoint m=tcp://10.0.0.9:1',
     'register synced --id a --persistent --endpoint m=tcp://10.0.0.9:1 --meta rollcall-sync=eureka',
@@ -63,12 +65,13 @@ beforeAll(async () => {
   await client.setPolicy('web', { route: { shares, reviewAfterMs: 1_234_567 } });
 });
 
-async function stateOf({ client }: ApplyMember): Promise<unknown> {
-  const { entries } = await client.config.list({ namespace: 'only-settings' });
-  const { instances } = await client.discover({ service: '007' });
-  const { policies } = await client.listPolicies();
+async function stateOf(cluster: TestCluster): Promise<unknown> {
+  const reader = cluster.client();
+  const { entries } = await reader.config.list({ namespace: 'only-settings' });
+  const { instances } = await reader.discover({ service: '007' });
+  const { policies } = await reader.listPolicies();
   const ruleOf = async (service: string) =>
-    (await client.access.identities.callers({ namespace: 'default', service })).rules;
+    (await reader.access.identities.callers({ namespace: 'default', service })).rules;
   const rules = [await ruleOf('pay'), await ruleOf('ext')];
   const unlike = /^(?:.*(?:[rR]evision|[tT]imeMs)|incarnation|reason|clusterId|condition)$/;
   const state = {
@@ -77,46 +80,46 @@ async function stateOf({ client }: ApplyMember): Promise<unknown> {
       ...rest,
       route: route && [route.reviewAfterMs, route.shares.map((share) => JSON.stringify(share)).sort()],
     })),
-    others: [instances, rules, await client.access.roles()],
+    others: [instances, rules, await reader.access.roles()],
   };
   return JSON.parse(JSON.stringify(state, (key, value: unknown) => (unlike.test(key) ? undefined : value)));
 }
 
 it('gives the same state, and no difference', async () => {
-  const { stdout } = await origin.must('dump');
-  expect((await origin.must('apply -f - --diff', stdout)).stdout).toBe('');
+  const stdout = await origin.must('dump');
+  expect(await origin.must('apply -f - --diff', stdout)).toBe('');
   await empty.must('apply -f - --source all --prune', stdout);
   expect(await stateOf(empty)).toEqual(await stateOf(origin));
-  expect((await empty.must('apply -f - --source all --prune --diff', stdout)).stdout).toBe('');
-  expect((await empty.must('dump')).stdout).toBe(stdout);
+  expect(await empty.must('apply -f - --source all --prune --diff', stdout)).toBe('');
+  expect(await empty.must('dump')).toBe(stdout);
   const json = await origin.must('dump --output json');
-  await empty.must('apply -f - --source all --prune --diff', json.stdout);
+  await empty.must('apply -f - --source all --prune --diff', json);
 });
 
 it('writes YAML that versions 1.1 and 1.2 read like its JSON', async () => {
-  const { documents } = JSON.parse((await origin.must('dump --output json')).stdout) as { documents: unknown };
-  const { stdout } = await origin.must('dump');
+  const { documents } = JSON.parse(await origin.must('dump --output json')) as { documents: unknown };
+  const stdout = await origin.must('dump');
   for (const version of ['1.1', '1.2'] as const)
     expect(parseAllDocuments(stdout, { version }).map((document) => document.toJS() as unknown)).toEqual(documents);
 });
 
 it('leaves out secrets and the instances of others, and says so', async () => {
-  const { stderr, stdout } = await origin.must('dump --namespace default');
+  const { stderr, stdout } = await succeeded(origin.cli('dump --namespace default'));
   expect(stdout).not.toMatch(/hunter2|\bleased|synced|\.next|roles|only-/);
   for (const name of ['password', 'keyed/', 'leased/a', 'synced/a', 'released/.next'])
     expect(stderr).toContain(`default/${name}`);
   const revealed = await origin.must('dump --namespace default --reveal');
-  expect(revealed.stdout.match(/hunter2/g)).toHaveLength(2);
-  await origin.must('apply -f - --diff', revealed.stdout);
+  expect(revealed.match(/hunter2/g)).toHaveLength(2);
+  await origin.must('apply -f - --diff', revealed);
 });
 
 it('is suggested by `export`', async () => {
-  expect(await origin.run('export')).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('`rollcall dump`') });
+  expect(await origin.cli('export')).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('`rollcall dump`') });
 });
 
 it('writes no control character to a terminal', async () => {
-  await origin.client.config.put('a', 'b\u009b2J\u202e', { namespace: 'terminal' });
+  await client.config.put('a', 'b\u009b2J\u202e', { namespace: 'terminal' });
   const stdout = Object.assign(new Captured(), { isTTY: true });
-  await runCli(['dump', '-n', 'terminal', '--server', origin.address], testIo({ stdout }));
+  await runCli(['dump', '-n', 'terminal', '--server', origin.servers], testIo({ stdout }));
   expect(stdout.text).toContain('b\ufffd2J\ufffd');
 });

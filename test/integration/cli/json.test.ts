@@ -1,20 +1,23 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { commandReasons, exitCodes } from '../../../src/cli/exit-codes.ts';
 import type { JsonDocumentName } from '../../../src/cli/output/json-documents.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { ownReasons } from '../../../src/client/client-error.ts';
-import type { Session } from '../../../src/client/session/session-types.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { ClusterDouble } from '../../kit/support/cli/cluster-double.ts';
 import { folder } from '../../kit/support/cli/reference-pages.ts';
-import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, cliWith, startCli } from '../../kit/fixtures/run-cli.ts';
+
+const cluster = await startCluster();
+const { scratch } = cluster;
+const client = cluster.client();
+const cli = (...args: readonly string[]) => cluster.cli(args);
+vi.stubEnv('ROLLCALL_OUTPUT', 'json');
+cleanUp(() => vi.unstubAllEnvs());
 
 describe('the error reasons in docs/reference/json.md', () => {
   it('list every client and CLI reason once', () => {
@@ -26,34 +29,8 @@ describe('the error reasons in docs/reference/json.md', () => {
 });
 
 describe('JSON output', () => {
-  const scratch = new Scratch();
-  const seen = new Set<string>();
-  const clients: RollcallClient[] = [];
-  let dev: RollcallProcess;
-
-  beforeAll(async () => {
-    const { process: started, address } = await startDev();
-    dev = started;
-    vi.stubEnv('ROLLCALL_SERVER', address);
-    vi.stubEnv('ROLLCALL_OUTPUT', 'json');
-  });
-
-  afterAll(async () => {
-    vi.unstubAllEnvs();
-    for (const client of clients) client.close();
-    await dev.kill();
-    scratch.remove();
-  });
-
-  /** Registers an instance too, so that the session exists when this resolves. */
-  async function openSession(): Promise<Session> {
-    const client = new RollcallClient({ servers: process.env['ROLLCALL_SERVER'] ?? '' });
-    clients.push(client);
-    const session = client.openSession();
-    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.9', port: 80 }];
-    await session.register({ service: 'session', id: 'a', endpoints });
-    return session;
-  }
+  // dev.test.ts and watch-command.test.ts in test/e2e/cli validate these two, which need a process.
+  const seen = new Set<string>(['rollcall.dev.v1', 'rollcall.present.v1']);
 
   /** Parses each line as a document, and validates it strictly against its schema. */
   function documents(text: string, name: JsonDocumentName): readonly Readonly<Record<string, unknown>>[] {
@@ -78,37 +55,26 @@ describe('JSON output', () => {
 
   it('matches the schema for write commands', async () => {
     const web = ['register', 'web', '--id', 'a', '--endpoint', 'main=http://10.0.0.7:80'];
-    const all = [
-      '--tag',
-      't',
-      '--meta',
-      'k=v',
-      '--version-label',
-      '1.2.3',
-      '--zone',
-      'z',
-      '--region',
-      'r',
-      '--weight',
-      '7',
-    ];
+    const all = '--tag t --meta k=v --version-label 1.2.3 --zone z --region r --weight 7'.split(' ');
     await printed('rollcall.register-request.v1', ...web, ...all, '--ttl', '10s', '--dry-run');
     await printed('rollcall.register-request.v1', ...web, '--persistent', '--dry-run');
     expect(await printed('rollcall.register.v1', ...web, ...all, '--ttl', '60s')).toMatchObject({ replaced: false });
     expect(await printed('rollcall.register.v1', ...web, '--persistent')).toMatchObject({ replaced: true, ttlMs: 0 });
     await printed('rollcall.deregister-request.v1', 'deregister', 'web', '--id', 'b', '--dry-run');
     expect(await printed('rollcall.deregister.v1', 'deregister', 'web', '--id', 'b')).toMatchObject({ existed: false });
-    const file = scratch.file('instances.yaml');
     const endpoints = 'endpoints: [main=http://10.0.0.8:80]';
-    writeFileSync(file, `instances:\n- { service: db, id: a, ${endpoints} }\n- { service: db, id: b, ${endpoints} }\n`);
+    const file = scratch.write(
+      'instances.yaml',
+      `instances:\n- { service: db, id: a, ${endpoints} }\n- { service: db, id: b, ${endpoints} }\n`,
+    );
     await printed('rollcall.apply-request.v1', 'apply', '-f', file, '--dry-run');
     expect(await printed('rollcall.check.v1', 'check', file)).toMatchObject({
       ok: true,
       files: [{ kind: 'instances' }],
     });
     expect(await printed('rollcall.apply.v1', 'apply', '-f', file)).toMatchObject({ registered: 2, unchanged: 0 });
-    writeFileSync(
-      file,
+    scratch.write(
+      'instances.yaml',
       `instances:\n- { service: db, id: a, ${endpoints} }\n- { service: db, id: b, ${endpoints}, zone: z }\n`,
     );
     expect(await printed('rollcall.apply.v1', 'apply', '-f', file)).toMatchObject({
@@ -123,8 +89,7 @@ describe('JSON output', () => {
   });
 
   it('matches the schema for a difference and a dump', async () => {
-    const file = scratch.file('settings.yaml');
-    writeFileSync(file, 'namespace: json-dump\nsettings: { a: b }');
+    const file = scratch.write('settings.yaml', 'namespace: json-dump\nsettings: { a: b }');
     expect(await printed('rollcall.apply-request.v1', 'apply', '-f', file, '--dry-run')).toMatchObject({
       others: [{ kind: 'setting', name: 'a' }],
     });
@@ -143,12 +108,13 @@ describe('JSON output', () => {
     });
     await printed('rollcall.discover.v1', 'discover', 'read');
     await printed('rollcall.discover.v1', 'discover', 'read', '--stale');
-    const session = await openSession();
+    const session = client.openSession();
+    await session.register({ service: 'session', id: 'a', endpoints: [{ address: '127.0.0.1', port: 1 }] });
     expect(await printed('rollcall.cluster-status.v1', 'cluster', 'status')).toMatchObject({
       members: [{ sessions: 1, sessionStreams: 1 }],
     });
     await session.close();
-    const watch = startCli('watch', 'read', '--tag', 't');
+    const watch = cluster.startCli('watch read --tag t');
     await until(() => watch.stdout().includes('"snapshot"'), 'the snapshot');
     await cli('register', 'read', '--id', 'b', '--endpoint', 'main=http://10.0.0.7:81', '--persistent', '--tag', 't');
     await cli('register', 'read', '--id', 'b', '--endpoint', 'main=http://10.0.0.7:81', '--persistent');
@@ -163,7 +129,6 @@ describe('JSON output', () => {
       { kind: 'leaves', key: { service: 'read', id: 'b' } },
       { kind: 'delete', key: { id: 'a' }, cause: 'deregistered', reason: 'to see it' },
     ]);
-    documents(devDocument.exec(dev.stdout)?.[0] ?? '', 'rollcall.dev.v1');
   });
 
   it('matches the schema for traffic commands', async () => {
@@ -191,17 +156,10 @@ describe('JSON output', () => {
     expect(await printed('rollcall.route.v1', 'route', 'call')).toMatchObject({ versions: [{ version: 'v2' }, {}] });
     await printed('rollcall.policies.v1', 'secure', 'call');
     await printed('rollcall.policies.v1', 'route');
-    await cli(
-      'register',
-      'traced',
-      '--id',
-      'a',
-      '--endpoint',
-      `main=grpc://${process.env['ROLLCALL_SERVER']}`,
-      '--persistent',
-    );
+    await cluster.must(`register traced --id a --endpoint main=grpc://${cluster.servers} --persistent`);
     await printed('rollcall.trace.v1', 'trace', 'traced');
     await printed('rollcall.map.v1', 'map');
+    await cluster.clock.advanceUntil(async () => expect((await client.problems()).computedMs).toBeGreaterThan(0));
     // Its exit code depends on what the other tests have left.
     expect(documents((await cli('problems')).stdout, 'rollcall.problems.v1')).toHaveLength(1);
     const onHost = ['--endpoint', 'main=http://127.0.0.1:1', '--meta', 'rollcall-host=json', '--persistent'];
@@ -211,7 +169,8 @@ describe('JSON output', () => {
     await printed('rollcall.host-drain.v1', 'drain', '--host', 'json', '--force');
     await printed('rollcall.host-undrain.v1', 'drain', '--host', 'json', '--undo');
     await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
-    await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
+    // It looks the service up in the remote cluster, which does not respond.
+    await cluster.clock.advanceDuring(printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu'));
     await printed('rollcall.policies.v1', 'fallback');
     await printed('rollcall.policy-set.v1', 'fail-open', 'call', 'off');
     await printed('rollcall.policy-set.v1', 'fail-open', 'call', '--remove');
@@ -253,23 +212,20 @@ describe('JSON output', () => {
 
   it('matches the schema for membership commands', async () => {
     const double = await ClusterDouble.start();
-    try {
-      const print = (name: JsonDocumentName, ...args: readonly string[]) =>
-        printed(name, 'cluster', ...args, '--server', double.address);
-      expect(await print('rollcall.cluster-members.v1', 'members')).toMatchObject({ removedIds: [] });
-      expect(await print('rollcall.cluster-members.v1', 'remove', 'c')).toMatchObject({ removedIds: ['c'] });
-      expect(await print('rollcall.cluster-transfer.v1', 'transfer', 'b')).toMatchObject({ leader: 'b' });
-      const top = await printed('rollcall.top.v1', 'top', '--interval', '20ms', '--server', double.address);
-      expect(top).toMatchObject({ leader: 'a', writesPerSecond: 0, members: [{ appliedPerSecond: 0 }, {}, {}] });
-      const status = await cli('status', '--server', double.address);
-      expect(documents(status.stdout, 'rollcall.status.v1')).toMatchObject([{ leader: 'a', answering: 1 }]);
-      expect(await print('rollcall.cluster-status.v1', 'status')).toMatchObject({
-        leader: 'a',
-        members: [{ memberId: 'a' }, { memberId: 'b', kind: 'voter' }, { memberId: 'c', kind: 'unknown' }],
-      });
-    } finally {
-      await double.stop();
-    }
+    cleanUp(() => double.stop());
+    const print = (name: JsonDocumentName, ...args: readonly string[]) =>
+      printed(name, 'cluster', ...args, '--server', double.address);
+    expect(await print('rollcall.cluster-members.v1', 'members')).toMatchObject({ removedIds: [] });
+    expect(await print('rollcall.cluster-members.v1', 'remove', 'c')).toMatchObject({ removedIds: ['c'] });
+    expect(await print('rollcall.cluster-transfer.v1', 'transfer', 'b')).toMatchObject({ leader: 'b' });
+    const top = await printed('rollcall.top.v1', 'top', '--interval', '20ms', '--server', double.address);
+    expect(top).toMatchObject({ leader: 'a', writesPerSecond: 0, members: [{ appliedPerSecond: 0 }, {}, {}] });
+    const status = await cli('status', '--server', double.address);
+    expect(documents(status.stdout, 'rollcall.status.v1')).toMatchObject([{ leader: 'a', answering: 1 }]);
+    expect(await print('rollcall.cluster-status.v1', 'status')).toMatchObject({
+      leader: 'a',
+      members: [{ memberId: 'a' }, { memberId: 'b', kind: 'voter' }, { memberId: 'c', kind: 'unknown' }],
+    });
   });
 
   it('matches the schema for certificates', async () => {
@@ -297,14 +253,6 @@ describe('JSON output', () => {
     expect(set).toMatchObject({ rules: [{ rule: { mode: 'open', callers } }] });
     expect(await printed('rollcall.callers-proposal.v1', 'callers', 'pay', '--propose')).toMatchObject({ callers });
     expect(await printed('rollcall.callers.v1', 'callers', 'pay', '--remove')).toMatchObject({ rules: [] });
-  });
-
-  it('matches the schema for the input of a watch handler', async () => {
-    const file = scratch.file('given');
-    const copy = `require('node:fs').writeFileSync(${JSON.stringify(file)}, require('node:fs').readFileSync(0))`;
-    const { exitCode } = await cli('watch', '--prefix', 're', '--once', '--', process.execPath, '-e', copy);
-    expect(exitCode).toBe(exitCodes.ok);
-    documents(scratch.read('given'), 'rollcall.present.v1');
   });
 
   it.each([
@@ -340,7 +288,7 @@ describe('JSON output', () => {
     ['a file that is wrong', ['apply', '-f', '-'], exitCodes.usage, { reason: 'INVALID_FIELD', field: 'prot' }],
     ['a command behind -- where none is taken', ['services', '--', 'x'], exitCodes.usage, { reason: 'USAGE' }],
   ] as const)('is on standard error for %s', async (_, args, exitCode, facts) => {
-    const result = await cliWith('service: a\nid: a\nendpoints: [m=p://h:1]\nprot: 1\n', ...args);
+    const result = await cluster.cli(args, 'service: a\nid: a\nendpoints: [m=p://h:1]\nprot: 1\n');
     expect(result.exitCode).toBe(exitCode);
     const [document] = documents(result.stderr, 'rollcall.error.v1');
     expect(document).toMatchObject({ exitCode, ...facts });
@@ -379,8 +327,8 @@ describe('JSON output', () => {
       exitCodes.conflict,
       expect.stringContaining('see all tokens: `rollcall token list`'),
     ]);
-    writeFileSync(scratch.file('ci.token'), String(created?.['token']));
-    const denied = await cli('whoami', '--can', 'read', 'key:default/*', '--token-file', scratch.file('ci.token'));
+    const tokenFile = scratch.write('ci.token', String(created?.['token']));
+    const denied = await cli('whoami', '--can', 'read', 'key:default/*', '--token-file', tokenFile);
     expect(denied.stderr).toContain("--allow read='key:default/*' --for token:ci`");
     const renewed = await printed('rollcall.token.v1', 'token', 'renew', 'ci');
     expect(renewed?.['token']).toMatch(/^rct_[\w-]{43}$/);
@@ -395,7 +343,7 @@ describe('JSON output', () => {
     expect(await printed('rollcall.whoami.v1', 'whoami')).toMatchObject({ identity: 'anonymous', allowed: null });
     expect((await cli('token', 'revoke', 'absent')).exitCode).toBe(exitCodes.notFound);
     expect((await cli('token', 'revoke', 'ci')).exitCode).toBe(exitCodes.ok);
-    const revoked = await cli('whoami', '--can', 'read', 'web', '--token-file', scratch.file('ci.token'));
+    const revoked = await cli('whoami', '--can', 'read', 'web', '--token-file', tokenFile);
     expect([revoked.exitCode, revoked.stdout]).toEqual([exitCodes.denied, expect.stringContaining('"allowed":false')]);
     expect((await cli('role', 'delete', 'absent')).exitCode).toBe(exitCodes.notFound);
     const endpoint = 'main=http://10.0.0.7:81';
@@ -409,8 +357,7 @@ describe('JSON output', () => {
 
   it('matches the schema for configuration', async () => {
     expect(await printed('rollcall.config-set.v1', 'config', 'set', 'a', '1')).toMatchObject({ version: 1 });
-    const bytes = scratch.file('bytes');
-    writeFileSync(bytes, Buffer.from([0, 1]));
+    const bytes = scratch.write('bytes', Buffer.from([0, 1]));
     await printed('rollcall.config-set.v1', 'config', 'set', 'a', '--file', bytes);
     const entry = { key: 'a', value: null, base64: 'AAE=', version: 2, identity: 'anonymous' };
     expect(await printed('rollcall.config-get.v1', 'config', 'get', 'a')).toMatchObject({ entry });
@@ -420,13 +367,12 @@ describe('JSON output', () => {
     const history = await printed('rollcall.config-history.v1', 'config', 'history', 'a');
     expect(history).toMatchObject({ entries: [entry, before] });
     expect(await printed('rollcall.config-diff.v1', 'config', 'diff', 'a')).toMatchObject({ before, after: entry });
-    const file = scratch.file('settings.yaml');
-    writeFileSync(file, 'imported: 1\n');
+    const file = scratch.write('settings.yaml', 'imported: 1\n');
     const document = await printed('rollcall.config-import.v1', 'config', 'import', file);
     expect(document).toMatchObject({ created: 1, keys: [{ key: 'imported', outcome: 'created', version: 1 }] });
     const released = await printed('rollcall.config-release.v1', 'config', 'release', 'imported', '2', '--share', '9');
     expect(released).toMatchObject({ key: 'imported', share: 9, version: 1 });
-    const watch = startCli('config', 'watch', 'a');
+    const watch = cluster.startCli('config watch a');
     await until(() => watch.stdout() !== '', 'the keys');
     await printed('rollcall.config-delete.v1', 'config', 'delete', 'a');
     await until(() => watch.stdout().includes('"deleted":true'), 'the deletion');
@@ -447,8 +393,6 @@ describe('JSON output', () => {
   });
 
   it('matches the schema for locks', async () => {
-    const client = new RollcallClient({ servers: process.env['ROLLCALL_SERVER'] ?? '' });
-    clients.push(client);
     const lock = await client.lock('json', { reason: 'a test' });
     const locks = await printed('rollcall.locks.v1', 'locks', 'json');
     expect(locks).toMatchObject({ locks: [{ name: 'json', fence: lock.fence, holder: { reason: 'a test' } }] });
@@ -465,11 +409,10 @@ describe('JSON output', () => {
     const change = { kind: 'key', namespace: 'default', name: 'imported', outcome: 'added' };
     const restored = await printed('rollcall.snapshot-restore.v1', ...restore, '--keys', 'imported');
     expect(restored).toMatchObject({ dryRun: false, added: 1, changes: [change] });
-    const config = scratch.file('restored.yaml');
     const member = '{id: a, peer: "127.0.0.1:1", client: "127.0.0.1:2"}';
     const listen = '{client: "127.0.0.1:2", peer: "127.0.0.1:1", http: "127.0.0.1:3"}';
-    writeFileSync(
-      config,
+    const config = scratch.write(
+      'restored.yaml',
       `memberId: a\ndataDirectory: ${scratch.file('restored')}\ninitialMembers: [${member}]\nlisten: ${listen}\n`,
     );
     const begun = await printed('rollcall.restored.v1', 'snapshot', 'restore', file, '--config', config);
@@ -477,13 +420,10 @@ describe('JSON output', () => {
   });
 
   it('matches the schema for import and export', async () => {
-    const { process: other } = await startDev();
-    onTestFinished(() => other.kill());
-    const url = `http://${(JSON.parse(devDocument.exec(other.stdout)?.[0] ?? '') as { web: string }).web}`;
+    const url = (await startCluster()).webOf();
     const exported = await printed('rollcall.copy.v1', 'export', '--to', `consul=${url}`, '--service', 'read');
     expect(exported).toMatchObject({ written: [{ service: 'read', id: 'read:b@rollcall' }] });
-    const file = scratch.file('sync.yaml');
-    writeFileSync(file, `registries: {consul: {kind: consul, url: "${url}"}}`);
+    const file = scratch.write('sync.yaml', `registries: {consul: {kind: consul, url: "${url}"}}`);
     const removed = await printed('rollcall.sync-remove.v1', 'sync', 'remove', 'consul', '--config', file);
     expect(removed).toMatchObject({ imported: [], exported: [{ service: 'read' }] });
     expect(await printed('rollcall.sync-status.v1', 'sync', 'status')).toMatchObject({ syncs: [] });

@@ -1,23 +1,10 @@
-import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { type CliResult, cli, startCli } from '../../kit/fixtures/run-cli.ts';
 
-const scratch = new Scratch();
-let dev: RollcallProcess;
-
-function typed(line: string): Promise<CliResult> {
-  return cli(...line.split(' '));
-}
-
-async function run(line: string): Promise<string> {
-  const { exitCode, stderr, stdout } = await typed(line);
-  if (exitCode !== 0) throw new Error(`${line}: ${stderr}`);
-  return stdout;
-}
+const [cluster, remote] = await Promise.all([startCluster(), startCluster()]);
+const run = (line: string) => cluster.must(line);
 
 /** The first cells of each line of the output. */
 async function cells(line: string, count = 2): Promise<string[]> {
@@ -30,22 +17,12 @@ function register(namespace: string, service: string, id: string): Promise<strin
 }
 
 beforeAll(async () => {
-  const started = await startDev();
-  dev = started.process;
-  vi.stubEnv('ROLLCALL_SERVER', started.address);
-  vi.stubEnv('XDG_CONFIG_HOME', scratch.path);
   await register('default', 'web', 'a');
   await register('shop', 'web', 'b');
   await register('shop', 'pay', 'c');
   await run('config set -nshop a 1');
   await run('config set -nsettings b 2');
   await run('route -n routed web v2=10');
-});
-
-afterAll(async () => {
-  vi.unstubAllEnvs();
-  await dev.kill();
-  scratch.remove();
 });
 
 describe('--all-namespaces', () => {
@@ -58,11 +35,9 @@ describe('--all-namespaces', () => {
   });
 
   it('finds a namespace that has only a lock', async () => {
-    const holder = startCli('lock', 'nightly', '-n', 'jobs', '--', 'sleep', '600');
-    onTestFinished(() => holder.interrupt());
-    await expect.poll(() => cells('locks -A -o name'), { timeout: 30_000 }).toEqual(['jobs/nightly']);
-    holder.interrupt();
-    await holder.exitCode;
+    const lock = await cluster.client().lock('nightly', { namespace: 'jobs' });
+    expect(await cells('locks -A -o name')).toEqual(['jobs/nightly']);
+    await lock.unlock();
   });
 
   it('pages through the history of all', async () => {
@@ -81,7 +56,7 @@ describe('--all-namespaces', () => {
   it('says how to get the history of a namespace without instances', async () => {
     await register('emptied', 'web', 'last');
     await run('deregister web -n emptied --id last');
-    expect((await typed('history -A')).stderr).toContain('whose last instance is gone; name it with -n');
+    expect((await cluster.cli('history -A')).stderr).toContain('whose last instance is gone; name it with -n');
     expect(await run('history -n emptied')).toContain('last');
   });
 });
@@ -96,7 +71,7 @@ it.each([
   ['drain remove web --id a -n shop', 'nothing changed in namespace shop'],
   ['route remove web -n shop', 'nothing changed in namespace shop'],
 ])('%s names the namespace', async (line, note) => {
-  expect((await typed(line)).stderr).toContain(note);
+  expect((await cluster.cli(line)).stderr).toContain(note);
 });
 
 it('namespaces include those with only settings or policies', async () => {
@@ -105,7 +80,7 @@ it('namespaces include those with only settings or policies', async () => {
 
 it('-o wide shows all columns, and -o yaml makes a stream of documents', async () => {
   expect(await run('discover web -o wide')).toBe(await run('discover web --wide'));
-  const watch = startCli('watch', 'stream', '-n', 'shop', '-o', 'yaml');
+  const watch = cluster.startCli('watch stream -n shop -o yaml');
   await until(() => watch.stdout().includes('snapshot'), 'the snapshot');
   await register('shop', 'stream', 'on');
   await until(() => watch.stdout().includes('delta'), 'the change');
@@ -116,12 +91,6 @@ it('-o wide shows all columns, and -o yaml makes a stream of documents', async (
     { kind: 'snapshot' },
     { kind: 'delta', events: [{ instance: { id: 'on' } }] },
   ]);
-});
-
-it('options behind -- belong to the started command', async () => {
-  const code = `require('node:fs').writeFileSync(${JSON.stringify(scratch.file('args'))}, [process.env.ROLLCALL_NAMESPACE, ...process.argv.slice(1)].join(' '))`;
-  await cli('lock', 'list', '-nshop', '--', process.execPath, '-e', code, 'x', '-n', 'other', '-ojson', '-A');
-  expect(scratch.read('args')).toBe('shop x -n other -ojson -A');
 });
 
 describe('list and remove', () => {
@@ -136,7 +105,7 @@ describe('list and remove', () => {
 
   it('work for policies and settings', async () => {
     expect([await cells('route list'), await cells('route', 1)]).toEqual([[], ['SERVICE', 'routed/web']]);
-    await run('remote add eu --servers 127.0.0.1:1');
+    await run(`remote add eu --servers ${remote.servers}`);
     for (const [command, value] of [
       ['route', 'v2=10'],
       ['fail-open', 'off'],
@@ -155,7 +124,7 @@ describe('list and remove', () => {
 
   it('drain no unknown service of that name', async () => {
     for (const line of ['drain remove --host 127.0.0.1', 'drain list --all']) {
-      expect((await typed(line)).stderr).toContain('which is unknown');
+      expect((await cluster.cli(line)).stderr).toContain('which is unknown');
     }
     expect(await cells('drains -A')).toEqual([]);
   });
@@ -176,8 +145,7 @@ describe('list and remove', () => {
 it('a token for some namespaces gets those', async () => {
   const tokenOf = async (name: string, ...rules: readonly string[]): Promise<string> => {
     await run(`role set ${name} --for token:${name} ${rules.map((rule) => `--allow ${rule}`).join(' ')}`);
-    writeFileSync(scratch.file(name), await run(`token create ${name}`));
-    return `--token-file ${scratch.file(name)}`;
+    return `--token-file ${cluster.scratch.write(name, await run(`token create ${name}`))}`;
   };
   const admin = await tokenOf('admin', 'admin=*');
   const shop = await tokenOf('shop', 'read=shop/web', 'read=key:shop/*');
@@ -189,5 +157,5 @@ it('a token for some namespaces gets those', async () => {
   expect(await cells(`namespaces -oname ${shop}`)).toEqual(['shop']);
   expect(await cells(`config list -A -oname ${keys}`)).toEqual(['settings/b']);
   expect(await cells(`namespaces -oname ${keys}`)).toEqual(['settings']);
-  expect((await typed(`services -A ${keys}`)).exitCode).toBe(4);
+  expect((await cluster.cli(`services -A ${keys}`)).exitCode).toBe(4);
 });

@@ -1,31 +1,18 @@
-import { execFile, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { text as textOf } from 'node:stream/consumers';
-import { afterAll, afterEach, beforeEach, describe, expect, inject, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { cli, cliWith } from './steady-cli.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 
-const scratch = new Scratch();
-const members: FakeMember[] = [];
+const cluster = await startCluster();
+const { scratch } = cluster;
 let namespaces = 0;
 
-beforeEach(() => {
-  vi.stubEnv('ROLLCALL_SERVER', inject('members'));
-  vi.stubEnv('ROLLCALL_NAMESPACE', `config-files-${++namespaces}`);
-});
+beforeEach(() => void vi.stubEnv('ROLLCALL_NAMESPACE', `test-${++namespaces}`));
+cleanUp(() => vi.unstubAllEnvs());
 
-afterEach(() => {
-  vi.unstubAllEnvs();
-  for (const member of members.splice(0)) member.kill();
-});
-
-afterAll(() => scratch.remove());
-
-const imported = (text: string, ...args: readonly string[]) => cliWith(text, 'config', 'import', '-', ...args);
+const cli = (...args: readonly string[]) => cluster.cli(args);
+const imported = (text: string, ...args: readonly string[]) => cluster.cli(['config', 'import', '-', ...args], text);
 const valueOf = async (key: string) => (await cli('config', 'get', key, '--reveal')).stdout;
 
 describe('rollcall config import', () => {
@@ -61,8 +48,7 @@ describe('rollcall config import', () => {
   });
 
   it('writes nothing from an invalid file, and reports the line', async () => {
-    const file = scratch.file('.env');
-    writeFileSync(file, 'A=1\nB=x$HOME\n');
+    const file = scratch.write('.env', 'A=1\nB=x$HOME\n');
     const { exitCode, stderr } = await cli('config', 'import', file);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('.env:2: B: has $, which')]);
     expect((await cli('config', 'list', '--keys')).stdout).toBe('');
@@ -100,9 +86,9 @@ describe('rollcall config import', () => {
         return v1.TxnConfigResponse.encode({ succeeded: true, versions: Array.from({ length: 128 }, () => 1) });
       },
     });
-    members.push(member);
-    vi.stubEnv('ROLLCALL_SERVER', member.address);
-    const { exitCode, stderr } = await imported(Array.from({ length: 200 }, (_, i) => `k${i}: 1\n`).join(''));
+    cleanUp(() => member.kill());
+    const yaml = Array.from({ length: 200 }, (_, i) => `k${i}: 1\n`).join('');
+    const { exitCode, stderr } = await imported(yaml, '--server', member.address);
     expect(exitCode).not.toBe(exitCodes.ok);
     expect(stderr).toContain('128 created, 0 changed, 0 unchanged\n');
     expect(stderr).toContain('; 128 keys written, 72 not; the same command writes the rest\n');
@@ -153,39 +139,4 @@ describe('rollcall config export', () => {
     expect([exitCode, stdout]).toEqual([exitCodes.usage, '']);
     expect(stderr).toContain('error: web/a cannot be put in a .env file: "web/a" is not a valid variable name\n');
   });
-
-  it('writes a docker file that `docker run --env-file` reads back unchanged', async (context) => {
-    if (spawnSync('docker', ['--version']).status !== 0) context.skip('needs the command docker');
-    const values = [`it's "$5" # \\t`, '"a"', "'b'", ' c ', '', 'grün', 'x'.repeat(65_532)];
-    for (const [i, value] of values.entries()) await cliWith(value, 'config', 'set', `web/K${i}`, '-');
-    const { stdout, stderr } = await cli('config', 'export', '--prefix', 'web/', '--format', 'docker');
-    expect(stderr).toBe('');
-    const file = scratch.file('web.list');
-    writeFileSync(file, stdout);
-    // `docker create` reads the file, and sends its content to the daemon.
-    expect(await variablesOf(file)).toEqual(values.map((value, i) => `K${i}=${value}`));
-  });
 });
-
-/** The variables that Docker would give to a container. */
-async function variablesOf(file: string): Promise<unknown> {
-  let variables: unknown;
-  const daemon = createServer((request, response) => {
-    void textOf(request).then((body) => {
-      if (request.url?.includes('/containers/create') === true) {
-        variables = (JSON.parse(body) as { readonly Env: unknown }).Env;
-        response.statusCode = 400;
-      }
-      response.setHeader('Api-Version', '1.41').end('{"message":"starts no container"}');
-    });
-  });
-  const socket = scratch.file('docker.sock');
-  await once(daemon.listen(socket), 'listening');
-  try {
-    const env = { ...process.env, DOCKER_HOST: `unix://${socket}` };
-    await once(execFile('docker', ['create', '--env-file', file, 'web'], { env }), 'close');
-    return variables;
-  } finally {
-    daemon.close();
-  }
-}

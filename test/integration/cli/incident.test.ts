@@ -1,35 +1,22 @@
 // `problems`, `top`, `history` and `undo` against a whole member.
 import { Resolver } from 'node:dns/promises';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 
-let dev: Awaited<ReturnType<typeof startDev>>;
-let client: RollcallClient;
-const run = (line: string) => cli(...line.split(' '), '--server', dev.address);
+const cluster = await startCluster();
+const client = cluster.client();
+const web = cluster.webOf();
+const run = (line: string) => cluster.cli(line);
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
 
-beforeAll(async () => {
-  dev = await startDev();
-  client = new RollcallClient({ servers: dev.address });
-});
-afterAll(() => {
-  client.close();
-  return dev.process.kill();
-});
-
 it('top names callers on every interface, and a flapping service', async () => {
-  const { dns, web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { dns: string; web: string };
   const resolver = new Resolver();
-  resolver.setServers([dns]);
-  const grpc = new Client(dev.address, credentials.createInsecure());
-  onTestFinished(() => grpc.close());
+  resolver.setServers([`127.0.0.1:${cluster.member().dns}`]);
+  const grpc = new Client(cluster.servers, credentials.createInsecure());
+  cleanUp(() => grpc.close());
   const ads = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
   const raw = (bytes: Buffer): Buffer => bytes;
   const callAndLook = async (): Promise<void> => {
@@ -39,8 +26,7 @@ it('top names callers on every interface, and a flapping service', async () => {
         lifetime: { persistent: true },
       });
     await resolver.resolve4('pay.service.consul');
-    for (const path of ['v1/health/service/pay', 'api/v1/cluster/status'])
-      await (await fetch(`http://${web}/${path}`)).text();
+    for (const path of ['v1/health/service/pay', 'api/v1/cluster/status']) await (await fetch(`${web}/${path}`)).text();
     grpc
       .makeBidiStreamRequest(ads, raw, raw)
       .on('error', () => undefined)
@@ -53,7 +39,7 @@ it('top names callers on every interface, and a flapping service', async () => {
     expect(stdout).toMatch(/CALLER\n[\d.]+ +grpc +127\.0\.0\.1 +anonymous\n/);
     expect(stdout).toMatch(/WORST\n[\d.]+ +default\/pay +1 +p\n/);
   };
-  await vi.waitFor(callAndLook, { timeout: 30_000, interval: 500 });
+  await cluster.clock.advanceUntil(callAndLook);
 });
 
 it('history and undo show a removal, and say when another service has displaced it', async () => {
@@ -76,14 +62,12 @@ it('history and undo show a removal, and say when another service has displaced 
 });
 
 it('every command, the HTTP API and the metrics show the same problem, until it ends', async () => {
-  const { http, web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { http: string; web: string };
-  const textAt = async (url: string): Promise<string> => (await fetch(`http://${url}`)).text();
-  const eventually = (look: () => Promise<void>) => vi.waitFor(look, { timeout: 120_000, interval: 1_000 });
+  const textAt = async (url: string): Promise<string> => (await fetch(url)).text();
   const register = (status: 'down' | 'up') =>
     client.register({ instance: { service: 'db', id: 'd', endpoints, status }, lifetime: { persistent: true } });
   const title = 'db has no healthy instance';
   await register('down');
-  await eventually(async () => {
+  await cluster.clock.advanceUntil(async () => {
     expect(await run('problems db')).toMatchObject({
       exitCode: 1,
       stdout: expect.stringContaining(`critical: ${title}`),
@@ -92,10 +76,12 @@ it('every command, the HTTP API and the metrics show the same problem, until it 
     expect((await run('top --interval 10ms')).stdout).toContain(title);
     expect((await run('services')).stdout).toMatch(/^db .* critical: .*service-down/m);
     expect(await textAt(`${web}/api/v1/cluster/list-problems`)).toContain(title);
-    expect(await textAt(`${http}/metrics`)).toContain('rollcall_problems{kind="service-down",severity="critical"} 1');
+    expect(await textAt(`${cluster.httpOf()}/metrics`)).toContain(
+      'rollcall_problems{kind="service-down",severity="critical"} 1',
+    );
   });
   await register('up');
-  await eventually(async () => {
+  await cluster.clock.advanceUntil(async () => {
     expect(await run('problems db')).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(`ended: ${title}`) });
     expect(await run('problems d')).toMatchObject({ exitCode: 3 });
   });
@@ -113,14 +99,16 @@ it('the next steps for a lost host and for other namespaces work as printed', as
     expect(stdout).toContain('`rollcall explain api --namespace team`');
     expect(stdout).toContain('`rollcall explain mail --namespace default`');
   };
-  await vi.waitFor(look, { timeout: 120_000, interval: 1_000 });
+  await cluster.clock.advanceUntil(look);
   for (const line of ['hosts', 'hosts gone'])
     expect(await run(line)).toMatchObject({
       exitCode: 0,
       stderr: expect.stringContaining('gone has lost 2 instances'),
     });
   expect(await run('drain --host gone')).toMatchObject({ exitCode: 0 });
-  await expect.poll(async () => (await client.problems()).lostHosts.map(({ host }) => host)).toEqual(['other']);
+  await cluster.clock.advanceUntil(async () =>
+    expect((await client.problems()).lostHosts).toMatchObject([{ host: 'other' }]),
+  );
 });
 
 it('services, explain and history show a service whose only program has crashed', async () => {
@@ -131,30 +119,23 @@ it('services, explain and history show a service whose only program has crashed'
   expect((await run('history mail')).stdout).toContain('deregistered: its command exited with 137');
   const listed = async () =>
     expect((await run('services')).stderr).toContain('mail has no instance (critical: service-down)');
-  await vi.waitFor(listed, { timeout: 120_000, interval: 1_000 });
+  await cluster.clock.advanceUntil(listed);
   expect((await run('services --prefix web')).stderr).not.toContain('mail');
 });
 
 it("explain names Consul's maintenance mode, with its reason", async () => {
-  const { web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { web: string };
-  const put = (path: string, body = '') => fetch(`http://${web}/v1/agent/service/${path}`, { method: 'PUT', body });
+  const put = (path: string, body = '') => fetch(`${web}/v1/agent/service/${path}`, { method: 'PUT', body });
   await put('register', JSON.stringify({ Name: 'cache', Port: 80 }));
   await put('maintenance/cache?enable=true&reason=upgrade');
   expect((await run('explain cache')).stdout).toContain('it is in maintenance mode: upgrade');
 });
 
 it('the list does not call an outage healthy after all members have restarted', async () => {
-  const data = mkdtempSync(join(tmpdir(), 'rollcall-incident-'));
-  onTestFinished(() => rmSync(data, { recursive: true, force: true }));
-  const first = await startDev(0, '--data', data);
-  const own = new RollcallClient({ servers: first.address });
-  await own.register({
-    instance: { service: 'db', id: 'd', endpoints, status: 'down' },
-    lifetime: { persistent: true },
-  });
-  own.close();
-  await first.process.kill();
-  const second = await startDev(0, '--data', data);
-  onTestFinished(() => second.process.kill());
-  expect(await cli('problems', '--server', second.address)).toMatchObject({ exitCode: 1 });
+  const own = await startCluster();
+  const instance = { service: 'db', id: 'd', endpoints, status: 'down' } as const;
+  await own.client().register({ instance, lifetime: { persistent: true } });
+  await own.kill('a', 'SIGTERM');
+  own.startAll();
+  await own.leader();
+  expect(await own.cli('problems')).toMatchObject({ exitCode: 1 });
 });

@@ -1,70 +1,26 @@
 // Drains of whole hosts, through a follower of three members that enforce permissions.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
+import { createServer } from 'node:net';
+import { expect, it } from 'vitest';
 import { everyService, hostBytesMax, hostKey } from '../../../src/domain/instances/host.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { type CliResult, cli } from '../../kit/fixtures/run-cli.ts';
-import { soon } from '../../kit/support/remote/places.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
-let directory: string;
-let cluster: Cluster;
-let follower: string;
-let admin: RollcallClient;
-let team: RollcallClient;
-const tokens = { admin: '', team: '', ops: '' };
+const cluster = await startCluster({ size: 3 });
+const follower = cluster.addressOf((await cluster.leader()) === 'a' ? 'b' : 'a');
+const admin = cluster.client({ servers: follower });
+for (const [name, service] of Object.entries({ team: 'shop/*', ops: '*' })) {
+  await admin.access.putRole({ name, rules: [{ verbs: ['read', 'operate'], service }], identities: [`token:${name}`] });
+  cluster.scratch.write(name, (await admin.access.createToken({ name })).token);
+}
+await admin.access.enforce('on');
+const team = cluster.client({ servers: follower, tokenFile: cluster.scratch.file('team') });
 let lastPort = 0;
 
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-hosts-'));
-  const configuration = 'auth: {administrators: [anonymous]}\n';
-  cluster = new Cluster({ directory, members: await planMembers(3), configuration });
-  cluster.startAll();
-  const { leaderId } = await cluster.whole(60_000);
-  follower = `127.0.0.1:${
-    must(
-      cluster.members.find(({ id }) => id !== leaderId),
-      'a follower',
-    ).client
-  }`;
-  admin = new RollcallClient({ servers: follower, callTimeoutMs: 60_000 });
-  for (const [name, service] of [
-    ['team', 'shop/*'],
-    ['ops', '*'],
-  ] as const) {
-    await admin.access.putRole({
-      name,
-      rules: [{ verbs: ['read', 'operate'], service }],
-      identities: [`token:${name}`],
-    });
-    tokens[name] = (await admin.access.createToken({ name })).token;
-  }
-  await admin.access.enforce('on');
-  team = new RollcallClient({ servers: follower, token: tokens.team, callTimeoutMs: 60_000 });
-  await until(async () => (await admin.status()).featureLevel >= 11 || undefined, 'the feature level');
-});
-
-afterAll(async () => {
-  vi.unstubAllEnvs();
-  admin?.close();
-  team?.close();
-  await cluster?.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
-
-function run(as: keyof typeof tokens, line: string): Promise<CliResult> {
-  vi.stubEnv('ROLLCALL_TOKEN', tokens[as] || undefined);
-  return cli('--server', follower, ...line.split(' '));
-}
+const run = (as: 'ops' | 'team', line: string) =>
+  cluster.cli(`--server ${follower} --token-file ${cluster.scratch.file(as)} ${line}`);
 
 function instanceOn(name: string, host: string, port: number = ++lastPort) {
   const [namespace = '', service = ''] = name.split('/');
@@ -144,18 +100,16 @@ it('needs --force for an empty host', async () => {
 });
 
 it.each(['ops', 'team'] as const)('covers missing instances, as %s', async (as) => {
-  const server = createServer((socket) => socket.destroy());
-  onTestFinished(() => void server.close());
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const [name, host] = [`shop/cut-${as}`, `host-${as}`];
   await admin.setPolicy(`cut-${as}`, { namespace: 'shop', failOpen: 'full' });
-  const instance = instanceOn(name, host, (server.address() as AddressInfo).port);
+  const instance = instanceOn(name, host, await listen(createServer((socket) => socket.destroy())));
   await admin.register({ instance, lifetime: { ttlMs: 1_000 } });
   const missing = [{ instances: 0, missing: 1 }];
-  await vi.waitFor(async () => expect((await team.searchInstances({ host })).services).toMatchObject(missing), soon);
+  await cluster.clock.advanceUntil(async () =>
+    expect((await team.searchInstances({ host })).services).toMatchObject(missing),
+  );
   expect((await team.listHosts()).hosts).toContainEqual(expect.objectContaining({ host, missing: 1 }));
-  const resolver = admin.resolver(`cut-${as}`, { namespace: 'shop' });
-  onTestFinished(() => resolver.close());
+  const resolver = cluster.client({ servers: follower }).resolver(`cut-${as}`, { namespace: 'shop' });
   await resolver.ready();
   expect(resolver.pick().id).toBe(instance.id);
   expect((await run(as, `drain --host ${host}`)).exitCode).toBe(exitCodes.usage);
@@ -189,7 +143,7 @@ it('accepts the largest values, and rejects larger ones by their field', async (
   }
   await admin.undrain('*', { namespace: '*', selector: { host } });
   expect(await countCalled('bank/s0')).toBe(1);
-  await cluster.converged(60_000);
+  await cluster.converged();
 });
 
 it('a team that has used up the policies leaves a share for others', async () => {

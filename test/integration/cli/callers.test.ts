@@ -1,19 +1,12 @@
 // What `drain`, `route`, `resolve` and `map` report about the callers of a service.
 import { Resolver } from 'node:dns/promises';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { expect, it, vi } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 
-let dev: Awaited<ReturnType<typeof startDev>>;
-
-beforeAll(async () => {
-  dev = await startDev();
-});
-afterAll(() => dev.process.kill());
-
-const run = (...args: readonly string[]) => cli(...args, '--server', dev.address);
+const cluster = await startCluster();
+const run = (...args: readonly string[]) => cluster.cli(args);
 
 async function registerVersions(service: string): Promise<void> {
   for (const n of [1, 2, 3]) {
@@ -28,11 +21,10 @@ it('drain and route name the callers that have no watch', async () => {
   // The command's own Resolve does not count.
   expect((await run(...drain)).stderr).toMatch(/web has no watchers, so no caller has acknowledged it\n$/);
 
-  const { dns, web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { dns: string; web: string };
   const resolver = new Resolver();
-  resolver.setServers([dns]);
+  resolver.setServers([`127.0.0.1:${cluster.member().dns}`]);
   await resolver.resolve4('web.service.consul');
-  await (await fetch(`http://${web}/v1/health/service/web?passing`)).text();
+  await (await fetch(`${cluster.webOf()}/v1/health/service/web?passing`)).text();
   await run('resolve', 'web');
 
   const named = async (...args: readonly string[]) =>
@@ -50,27 +42,19 @@ it('resolve --shares applies the route', async () => {
 
 it('map has a row for each version', async () => {
   await registerVersions('pay');
-  const client = new RollcallClient({ servers: dev.address, serviceName: 'shop' });
-  onTestFinished(() => client.close());
-  const resolver = client.resolver('pay');
+  const resolver = cluster.client({ serviceName: 'shop' }).resolver('pay');
   await resolver.ready();
-  await vi.waitFor(
-    async () => {
-      for (let i = 0; i < 30; i++) resolver.pick().done();
-      const { stdout } = await run('map', 'pay');
-      expect(stdout.match(/(?<=^shop +)\S+/gm)?.sort()).toEqual(['pay', 'pay@v1', 'pay@v2', 'pay@v3']);
-    },
-    { timeout: 50_000, interval: 500 },
-  );
+  await cluster.clock.advanceUntil(async () => {
+    for (let i = 0; i < 30; i++) resolver.pick().done();
+    const { stdout } = await run('map', 'pay');
+    expect(stdout.match(/(?<=^shop +)\S+/gm)?.sort()).toEqual(['pay', 'pay@v1', 'pay@v2', 'pay@v3']);
+  });
 });
 
 it('callers prints a reason as text, and proposes a command for the same context', async () => {
-  const scratch = new Scratch();
+  const { scratch } = cluster;
   vi.stubEnv('XDG_CONFIG_HOME', scratch.path);
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-    scratch.remove();
-  });
+  cleanUp(() => vi.unstubAllEnvs());
   const directory = ['--directory', scratch.file('cluster')];
   await cli('init', '--members', 'a=127.0.0.1', ...directory);
   const issuers = await cli('certs', 'issuers', '-o', 'json', ...directory);

@@ -1,21 +1,24 @@
-import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { PassThrough, Writable } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { NewFile } from '../../../src/base/new-file.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
-import { cli, cliWith } from './steady-cli.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Captured, type TestIo, testIo } from '../../kit/fixtures/run-cli.ts';
 
-const scratch = new Scratch();
+const cluster = await startCluster();
+const { scratch } = cluster;
+const client = cluster.client();
 const backup = scratch.file('cluster.rollcall');
-/** Other tests use the same cluster at the same time. */
 const namespace = 'snapshots';
 const leased = `not restored: 1 leased instance of ${namespace}/web\n`;
-let client: RollcallClient;
 
+const cli = (...args: readonly string[]) => cluster.cli(args);
+const saveWith = (file: string, io: TestIo) =>
+  runCli(['--server', cluster.servers, 'snapshot', 'save', file], testIo(io));
 const snapshot = (...args: readonly string[]) => cli('snapshot', ...args);
 const endpoint = { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 };
 const persistent = { persistent: true } as const;
@@ -37,8 +40,6 @@ async function refused(exitCode: number, ...args: readonly string[]): Promise<st
 }
 
 beforeAll(async () => {
-  vi.stubEnv('ROLLCALL_SERVER', inject('members'));
-  client = new RollcallClient({ servers: inject('members') });
   for (const id of ['a', 'b', 'c']) {
     const instance = { namespace, service: 'db', id, endpoints: [endpoint], metadata: { role: id }, ...more };
     await client.register({ instance, lifetime: persistent });
@@ -50,12 +51,6 @@ beforeAll(async () => {
   await told('save', backup);
 });
 
-afterAll(() => {
-  client.close();
-  vi.unstubAllEnvs();
-  scratch.remove();
-});
-
 describe('rollcall snapshot save', () => {
   it('writes an owner-only file, and leaves no temporary file', () => {
     expect(statSync(backup).mode & 0o777).toBe(0o600);
@@ -63,8 +58,7 @@ describe('rollcall snapshot save', () => {
   });
 
   it('overwrites only regular files, and only with --force', async () => {
-    const file = scratch.file('other');
-    writeFileSync(file, 'precious');
+    const file = scratch.write('other', 'precious');
     expect(await refused(exitCodes.usage, 'save', file)).toMatch(/other exists\nnext: .*--force/);
     expect(readFileSync(file, 'utf8')).toBe('precious');
     expect(await told('save', file, '--force')).toMatch(/^saved .+ to .+other: revision \d+ of cluster [0-9a-f]+\n$/);
@@ -95,18 +89,17 @@ describe('rollcall snapshot save', () => {
     const file = scratch.file('none');
     await refused(exitCodes.unavailable, '--server', '127.0.0.1:1', 'save', file);
     const signal = AbortSignal.abort();
-    expect(await runCli(['snapshot', 'save', file], testIo({ signal }))).toBe(exitCodes.other);
+    expect(await saveWith(file, { signal })).toBe(exitCodes.other);
     expect(readdirSync(scratch.path).filter((name) => name.startsWith('none'))).toEqual([]);
   });
 
   it('writes to standard output, but not to a terminal', async () => {
     const stdout = new PassThrough({ highWaterMark: 2 ** 26 });
-    expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout }))).toBe(exitCodes.ok);
-    const file = scratch.file('piped');
-    writeFileSync(file, stdout.read() as Buffer);
+    expect(await saveWith('-', { stdout })).toBe(exitCodes.ok);
+    const file = scratch.write('piped', stdout.read() as Buffer);
     expect(await told('verify', file)).toContain('piped is intact: revision');
     const terminal = Object.assign(new Captured(), { isTTY: true });
-    expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout: terminal }))).toBe(exitCodes.usage);
+    expect(await saveWith('-', { stdout: terminal })).toBe(exitCodes.usage);
     expect(terminal.text).toBe('');
   });
 
@@ -114,13 +107,13 @@ describe('rollcall snapshot save', () => {
     const stdout = new Writable({ write: (_bytes, _encoding, done) => done(new Error('write EPIPE')) });
     stdout.on('error', () => undefined);
     const stderr = new Captured();
-    expect(await runCli(['snapshot', 'save', '-'], testIo({ stdout, stderr }))).toBe(exitCodes.other);
+    expect(await saveWith('-', { stdout, stderr })).toBe(exitCodes.other);
     expect(stderr.text).toContain('the backup is incomplete');
   });
 
   it('shows a progress line on a terminal, and erases it', async () => {
     const stderr = Object.assign(new Captured(), { isTTY: true });
-    expect(await runCli(['snapshot', 'save', scratch.file('shown')], testIo({ stderr }))).toBe(exitCodes.ok);
+    expect(await saveWith(scratch.file('shown'), { stderr })).toBe(exitCodes.ok);
     const [, ...shown] = stderr.text.split('\r\u001b[K');
     expect(shown.pop()).toMatch(/^saved /);
     expect(shown.join('\n')).toMatch(/^[\d.]+ [KM]?i?B(?: of about [\d.]+ [KM]?i?B)?$/m);
@@ -134,17 +127,13 @@ describe('rollcall snapshot inspect and verify', () => {
     expect(text).toMatch(new RegExp(`^cluster +${clusterId}$`, 'm'));
     expect(text).toMatch(/^instances +\d+, of which \d+ are persistent$/m);
     const { counts } = JSON.parse(await told('inspect', backup, '--json')) as { counts: Record<string, number> };
-    expect(counts['persistentInstances']).toBeGreaterThanOrEqual(3);
-    expect(counts['instances']).toBeGreaterThan(counts['persistentInstances'] ?? 0);
-    expect(counts['keys']).toBeGreaterThanOrEqual(4);
-    expect(counts['services']).toBeGreaterThanOrEqual(2);
+    expect(counts).toMatchObject({ persistentInstances: 3, instances: 4, keys: 4, services: 2 });
   });
 
   it('report corruption with its offset', async () => {
     const good = readFileSync(backup);
     const verify = async (bytes: Uint8Array): Promise<string> => {
-      writeFileSync(scratch.file('bad'), bytes);
-      return refused(exitCodes.usage, 'verify', scratch.file('bad'));
+      return refused(exitCodes.usage, 'verify', scratch.write('bad', bytes));
     };
     expect(await verify(good.subarray(0, -1))).toMatch(/bad, byte \d+: ends after \d+ records .+\nnext: copy the file/);
     expect(await verify(good.subarray(0, 5))).toContain('byte 5: ends within its head');
@@ -163,9 +152,7 @@ describe('rollcall snapshot inspect and verify', () => {
   });
 
   it('read standard input', async () => {
-    const text = scratch.file('text');
-    writeFileSync(text, 'text');
-    const { exitCode, stderr } = await cliWith('text', 'snapshot', 'verify', '-');
+    const { exitCode, stderr } = await cluster.cli('snapshot verify -', 'text');
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('standard input, byte 0: is not')]);
   });
 });
@@ -250,21 +237,10 @@ describe('rollcall snapshot restore', () => {
   });
 
   it('keeps to the namespace of the context, and says if nothing matches', async () => {
-    const home = process.env['XDG_CONFIG_HOME'];
     vi.stubEnv('XDG_CONFIG_HOME', scratch.path);
-    onTestFinished(() => void vi.stubEnv('XDG_CONFIG_HOME', home));
-    await cli('login', 'other', '--no-token', '--server', inject('members'), '--namespace', 'other');
-    const restore = [
-      '--context',
-      'other',
-      'snapshot',
-      'restore',
-      backup,
-      '--into-running',
-      '--dry-run',
-      '--keys',
-      'web/',
-    ];
+    cleanUp(() => vi.unstubAllEnvs());
+    await cli('login', 'other', '--no-token', '--namespace', 'other');
+    const restore = `--context other snapshot restore ${backup} --into-running --dry-run --keys web/`.split(' ');
     expect(await cli(...restore)).toMatchObject({
       exitCode: exitCodes.notFound,
       stderr: expect.stringMatching(/only other,.* 0 unchanged.*nothing in the backup matches/s) as string,
@@ -303,7 +279,7 @@ describe('rollcall snapshot restore', () => {
 
   it('writes nothing from a corrupt backup', async () => {
     const bytes = readFileSync(backup);
-    writeFileSync(scratch.file('cut'), bytes.subarray(0, -1));
+    scratch.write('cut', bytes.subarray(0, -1));
     await client.config.delete('web/a', { namespace });
     await refused(exitCodes.usage, 'restore', scratch.file('cut'), '--into-running');
     expect((await client.config.get('web/a', { namespace })).entry).toBeUndefined();

@@ -1,61 +1,16 @@
-import type { ChildProcess } from 'node:child_process';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { launcher } from '../../kit/processes/launcher.ts';
-import { cli, startCli } from '../../kit/fixtures/run-cli.ts';
-import { slownessWarnings } from '../../kit/support/docs/reader.ts';
 
-/** `rollcall` in a process of its own. */
-function rollcall(...args: readonly string[]): ChildProcess & { text: string } {
-  const child = spawn(process.execPath, [launcher, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
-  const shown = Object.assign(child, { text: '' });
-  const take = (chunk: Buffer): void => {
-    shown.text += chunk.toString('utf8');
-  };
-  child.stdout?.on('data', take);
-  child.stderr?.on('data', take);
-  return shown;
-}
-
-const web = ['register', 'web', '--endpoint', 'main=http://10.0.0.7:80', '--id'] as const;
+const cluster = await startCluster();
+const cli = (...args: readonly string[]) => cluster.cli(args);
+const startCli = (...args: readonly string[]) => cluster.startCli(args);
+const web = ['register', 'web', '--endpoint', 'main=http://127.0.0.1:1', '--id'] as const;
 
 describe('the command line and a real member', () => {
-  let dev: ChildProcess & { text: string };
-  let directory = '';
-
-  beforeAll(async () => {
-    dev = rollcall('dev', '--port', '0');
-    await until(() => dev.text.includes('Ctrl-C') || dev.exitCode !== null, 'the member serves', 50_000);
-    const address = /clients \(gRPC\) +(\S+)/.exec(dev.text)?.[1];
-    if (address === undefined) throw new Error(`the member does not serve: ${dev.text}`);
-    vi.stubEnv('ROLLCALL_SERVER', address);
-    directory = /data +(\S+)/.exec(dev.text)?.[1] ?? '';
-  });
-
-  afterAll(async () => {
-    vi.unstubAllEnvs();
-    if (dev.exitCode === null && dev.signalCode === null) {
-      dev.kill('SIGKILL');
-      await once(dev, 'exit');
-    }
-  });
-
   it('registers, discovers, lists and deregisters', async () => {
-    const first = await cli(
-      ...web,
-      'web-1',
-      '--persistent',
-      '--version-label',
-      '1.2.3',
-      '--zone',
-      'z',
-      '--weight',
-      '0',
-    );
+    const first = await cli(...web, 'web-1', ...'--persistent --version-label 1.2.3 --zone z --weight 0'.split(' '));
     expect(first.stdout).toMatch(/^registered web\/web-1: incarnation \d+, revision \d+\n$/);
     const again = await cli(...web, 'web-1', '--persistent', '--if-absent');
     expect(again.exitCode).toBe(exitCodes.conflict);
@@ -92,8 +47,8 @@ describe('the command line and a real member', () => {
     const watch = startCli('watch', 'web');
     await until(() => watch.stdout().includes('there at revision'), 'the snapshot');
     const keeper = startCli(...web, 'kept', '--ttl', '6s', '--keep-alive');
-    await until(() => watch.stdout().includes('+ web/kept'), 'it is registered', 50_000);
-    await new Promise((resolve) => setTimeout(resolve, 6_500));
+    await until(() => watch.stdout().includes('+ web/kept'), 'it is registered');
+    await cluster.clock.advance(20_000);
     keeper.interrupt();
     expect(await keeper.exitCode).toBe(exitCodes.ok);
     await until(() => watch.stdout().includes('- web/kept  deregistered'), 'it is deregistered');
@@ -141,26 +96,6 @@ describe('the command line and a real member', () => {
   it('shows the member as leader', async () => {
     const { stdout, exitCode } = await cli('cluster', 'status');
     expect(exitCode).toBe(exitCodes.ok);
-    expect(stdout.split('\n')[1]).toMatch(/^dev +leader /);
-  });
-
-  it('exits quietly when its output pipe is closed', async () => {
-    const watch = rollcall('watch', 'web', '--output', 'json');
-    // It may exit before the registration below returns.
-    const ended = once(watch, 'exit');
-    watch.stdout?.once('data', () => watch.stdout?.destroy());
-    await until(() => watch.text !== '', 'the snapshot', 50_000);
-    await cli(...web, 'unread', '--persistent');
-    const [exitCode] = (await ended) as [number];
-    expect([exitCode, watch.text.split('\n').length]).toEqual([0, 2]);
-  });
-
-  it('exits on Ctrl-C and removes its temporary directory', async () => {
-    const ended = once(dev, 'exit');
-    dev.kill('SIGINT');
-    const printed = dev.text.length;
-    await ended;
-    const said = dev.text.slice(printed).replace(slownessWarnings, '');
-    expect([dev.exitCode, existsSync(directory), said]).toEqual([0, false, '']);
+    expect(stdout.split('\n')[1]).toMatch(/^a +leader /);
   });
 });

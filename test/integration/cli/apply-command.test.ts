@@ -1,28 +1,15 @@
 // `rollcall apply` when only some of the declared instances can be applied.
-import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, inject, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { cli } from './steady-cli.ts';
+import * as memberRules from '../../../src/server/member-rules.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 
-const scratch = new Scratch();
-const member = vi.hoisted(() => ({ isStricter: true }));
+const cluster = await startCluster();
+const cli = (...args: readonly string[]) => cluster.cli(args);
 
 // A member of another version may reject what the command accepts.
-vi.mock(import('../../../src/server/member-rules.ts'), async (original) => {
-  const rules = await original();
-  return { ...rules, specRejectionOf: (spec) => (member.isStricter ? undefined : rules.specRejectionOf(spec)) };
-});
-
-beforeAll(() => {
-  vi.stubEnv('ROLLCALL_SERVER', inject('members'));
-});
-
-afterAll(() => {
-  vi.unstubAllEnvs();
-  scratch.remove();
-});
+beforeEach(() => void vi.spyOn(memberRules, 'specRejectionOf').mockReturnValue(undefined));
 
 function declared(service: string, count: number, last: string = ''): string {
   const lines = Array.from({ length: count }, (_, i) => {
@@ -30,17 +17,14 @@ function declared(service: string, count: number, last: string = ''): string {
     const more = i === count - 1 ? last : '';
     return `- { service: ${service}, id: ${id}, endpoints: [main=http://10.0.0.8:80]${more} }\n`;
   });
-  const file = scratch.file(`${service}.yaml`);
-  writeFileSync(file, `instances:\n${lines.join('')}`);
-  return file;
+  return cluster.scratch.write(`${service}.yaml`, `instances:\n${lines.join('')}`);
 }
 
 /** Exceeds the tag length limit. */
 const refusedTag = `, tags: [${'t'.repeat(129)}]`;
 
 it('applies nothing of a file whose last instance is invalid', async () => {
-  member.isStricter = false;
-  onTestFinished(() => void (member.isStricter = true));
+  vi.restoreAllMocks();
   const { exitCode, stderr, stdout } = await cli('apply', '-f', declared('invalid', 1_001, refusedTag));
   expect([exitCode, stdout]).toEqual([exitCodes.usage, '']);
   expect(stderr).toContain('instances[1000].tags[0]');

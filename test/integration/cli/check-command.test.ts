@@ -1,25 +1,16 @@
-import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { launcher } from '../../kit/processes/launcher.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { root } from '../../kit/project/project.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 
-const scratch = new Scratch();
+// Without a registry, a gateway waits for seconds before it reads its certificate.
+const { scratch, servers } = await startCluster();
 const single = readFileSync(join(root, 'cluster-configs/single.yaml'), 'utf8');
 const instance = 'service: db\nid: a\nendpoints: [sql=postgres://10.0.0.9:5432]\n';
-
-afterAll(() => scratch.remove());
-
-function fileOf(name: string, text: string | Buffer): string {
-  const file = scratch.file(name);
-  writeFileSync(file, text);
-  return file;
-}
 
 async function checked(...files: readonly string[]) {
   const { exitCode, stdout } = await cli('check', ...files, '--output', 'json');
@@ -28,7 +19,7 @@ async function checked(...files: readonly string[]) {
 
 describe('rollcall check', () => {
   it('accepts valid member and instance files, and reports their kind', async () => {
-    const files = [fileOf('member.yaml', single), fileOf('db.yaml', instance)];
+    const files = [scratch.write('member.yaml', single), scratch.write('db.yaml', instance)];
     const { exitCode, stdout } = await cli('check', ...files);
     expect([exitCode, stdout.split('\n')]).toEqual([
       exitCodes.ok,
@@ -51,8 +42,11 @@ describe('rollcall check', () => {
   });
 
   it('reports every error with its line and field, and exits with 2', async () => {
-    const member = fileOf('wrong.yaml', single.replace('memberId: single', 'memberId: 7').replace('raft:', 'rafd:'));
-    const db = fileOf('wrong-db.yaml', `${instance}weight: heavy\nzones: a\n`);
+    const member = scratch.write(
+      'wrong.yaml',
+      single.replace('memberId: single', 'memberId: 7').replace('raft:', 'rafd:'),
+    );
+    const db = scratch.write('wrong-db.yaml', `${instance}weight: heavy\nzones: a\n`);
     const { exitCode, ok, files } = await checked(member, db, scratch.file('none.yaml'));
     expect([exitCode, ok]).toEqual([exitCodes.usage, false]);
     expect(files.map(({ kind, problems }) => [kind, ...problems.map(({ field }) => field)])).toEqual([
@@ -69,7 +63,7 @@ describe('rollcall check', () => {
   });
 
   it('applies server-side validation', async () => {
-    const long = fileOf(
+    const long = scratch.write(
       'long.yaml',
       `instances:\n- ${instance.replaceAll('\n', '\n  ')}tags: [a, ${'t'.repeat(129)}]\n`,
     );
@@ -83,15 +77,15 @@ describe('rollcall check', () => {
     const two = single.replace(/^( {2}- id: single\n(?: {4}.*\n)+)/m, (first) => {
       return first + first.replace('single', 'other').replace('7401', '7411').replace('7400', '7410');
     });
-    const { exitCode, files } = await checked(fileOf('two.yaml', two));
+    const { exitCode, files } = await checked(scratch.write('two.yaml', two));
     expect([exitCode, files[0]?.warnings]).toMatchObject([exitCodes.ok, [{ field: 'initialMembers' }]]);
   });
 
   it('warns of an audit log that cannot be written, and creates none', async () => {
     const withAudit = (name: string) => single.replace('  file: ""', `  file: ${name}`);
     const { exitCode, files } = await checked(
-      fileOf('audited.yaml', withAudit('audit.jsonl')),
-      fileOf('unaudited.yaml', withAudit('absent/audit.jsonl')),
+      scratch.write('audited.yaml', withAudit('audit.jsonl')),
+      scratch.write('unaudited.yaml', withAudit('absent/audit.jsonl')),
     );
     const message = expect.stringMatching(/^the audit log cannot be written: ENOENT/);
     expect([exitCode, ...files.map(({ warnings }) => warnings)]).toMatchObject([exitCodes.ok, [], [{ message }]]);
@@ -101,8 +95,8 @@ describe('rollcall check', () => {
   it('warns if the backup directory cannot be created', async () => {
     const withBackups = (name: string) => single.replace('  directory: ""', `  directory: ${name}`);
     const { exitCode, files } = await checked(
-      fileOf('made.yaml', withBackups('absent/backups')),
-      fileOf('unmade.yaml', withBackups('made.yaml/backups')),
+      scratch.write('made.yaml', withBackups('absent/backups')),
+      scratch.write('unmade.yaml', withBackups('made.yaml/backups')),
     );
     const warning = {
       field: 'backup.directory',
@@ -129,9 +123,9 @@ describe('rollcall check', () => {
     ],
   ])('checks the configuration of a %s', async (kind, text, field) => {
     const warnings = [{ field, message: expect.stringContaining('absent does not exist') }];
-    const valid = await checked(fileOf('valid.yaml', text), join(root, `cluster-configs/${kind}.yaml`));
+    const valid = await checked(scratch.write('valid.yaml', text), join(root, `cluster-configs/${kind}.yaml`));
     expect(valid).toMatchObject({ exitCode: 0, files: [{ kind, warnings }, { kind }] });
-    const invalid = await checked(fileOf('invalid.yaml', `colour: red\n${text}`));
+    const invalid = await checked(scratch.write('invalid.yaml', `colour: red\n${text}`));
     expect(invalid).toMatchObject({ exitCode: exitCodes.usage, files: [{ kind, problems: [{ line: 1 }] }] });
   });
 
@@ -142,35 +136,26 @@ describe('rollcall check', () => {
     ['services: { web: { protoFiles: [junk] } }', 'services: '],
     ['services: { web: {} }\ncallers: { shop: { tokenFile: empty } }', 'holds no token'],
     ['services: { web: {} }\nremotes: { us: { tokenFile: junk } }', 'must hold one token'],
-    ['services: { web: {} }\ntls: { certificate: junk, key: junk }', 'not a valid certificate'],
+    [
+      `services: { web: {} }\nregistry: { servers: [${servers}] }\ntls: { certificate: junk, key: junk }`,
+      'not a valid certificate',
+    ],
     ['services: { web: {} }\nregistry: { ca: junk }', 'registry.ca'],
     ['services: { web: {} }\nregistry: { tokenFile: empty }', 'registry.tokenFile'],
-  ])('rejects %j with the message of the gateway', async (text, part) => {
-    fileOf('junk', 'not what is wanted');
-    fileOf('empty', '');
-    const file = fileOf('gateway.yaml', `listen: 127.0.0.1:0\nanonymous: true\n${text}\n`);
+  ])('rejects the invalid file %# with the message of the gateway', async (text, part) => {
+    scratch.write('junk', 'not what is wanted');
+    scratch.write('empty', '');
+    const file = scratch.write('gateway.yaml', `listen: 127.0.0.1:0\nanonymous: true\n${text}\n`);
     const [check, gateway] = [await cli('check', file), await cli('gateway', '--config', file)];
     const [message = ''] = check.stdout.split('\n');
     expect([check.exitCode, gateway.exitCode]).toEqual([exitCodes.usage, exitCodes.usage]);
     expect([message, gateway.stderr]).toEqual([expect.stringContaining(part), expect.stringContaining(message)]);
   });
-
-  it('works in a separate process', () => {
-    const { status, stdout } = spawnSync(
-      process.execPath,
-      [launcher, 'check', 'cluster-configs/three-members/a.yaml'],
-      {
-        cwd: root,
-        encoding: 'utf8',
-      },
-    );
-    expect([status, stdout]).toEqual([0, expect.stringContaining('ok: configuration of member a')]);
-  });
 });
 
 describe('--dry-run', () => {
   it('reports server-side validation errors with their line', async () => {
-    const file = fileOf('any.yaml', instance.replace('10.0.0.9', '224.0.0.1'));
+    const file = scratch.write('any.yaml', instance.replace('10.0.0.9', '224.0.0.1'));
     const applied = await cli('apply', '--dry-run', '-f', file);
     expect([applied.exitCode, applied.stdout]).toEqual([exitCodes.usage, '']);
     expect(applied.stderr).toContain('any.yaml:3: endpoints[0].address: is "224.0.0.1", which nobody can connect to');
@@ -183,23 +168,8 @@ describe('--dry-run', () => {
 
 describe('invalid UTF-8', () => {
   it('is rejected in a file, with the line', async () => {
-    const file = fileOf('latin1.yaml', Buffer.from(`${instance}metadata: { o: José }\n`, 'latin1'));
+    const file = scratch.write('latin1.yaml', Buffer.from(`${instance}metadata: { o: José }\n`, 'latin1'));
     const { exitCode, stderr } = await cli('apply', '--dry-run', '-f', file);
     expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('latin1.yaml:4: is not in UTF-8')]);
-  });
-
-  it.skipIf(process.platform !== 'linux')('is rejected in an argument, and U+FFFD itself is not', () => {
-    const register = (tag: string) =>
-      spawnSync(
-        'sh',
-        ['-c', `exec "$0" "$1" register s --id a --endpoint m=p://h:1 --persistent --dry-run --tag ${tag}`].concat([
-          process.execPath,
-          launcher,
-        ]),
-        { encoding: 'utf8' },
-      );
-    const refused = register(`"$(printf 'Jos\\351')"`);
-    expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('argument 10 is not in UTF-8')]);
-    expect(register('\ufffd').status).toBe(0);
   });
 });

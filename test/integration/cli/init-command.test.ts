@@ -1,8 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { caDays, issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
@@ -11,7 +10,6 @@ import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
-afterAll(() => scratch.remove());
 
 describe('rollcall init', () => {
   it.each([
@@ -107,12 +105,6 @@ it('adding a member adds its address to client.env', async () => {
   await cli('certs', 'member', 'b=[fd00::2]', '--join', '10.0.0.1:7400', '--directory', folder);
   const variables = readFileSync(join(folder, 'clients/operator/client.env'), 'utf8');
   expect(variables).toContain('ROLLCALL_SERVER=10.0.0.1:7400,[fd00::2]:7400\n');
-});
-
-it.each(['my files', "it's $HOME (1)"])('a shell can load client.env in the folder %s', async (name) => {
-  const { stdout } = await cli('init', '--members', 'a=[::1]', '--directory', scratch.file(name));
-  const script = `${/set -a.*set \+a/.exec(stdout)?.[0]}; printenv ROLLCALL_CA`;
-  expect(String(execFileSync('sh', ['-ec', script]))).toBe(`${scratch.file(name)}/clients/operator/ca.crt\n`);
 });
 
 describe('`certs client`', () => {
