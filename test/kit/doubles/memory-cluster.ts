@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock, Timer } from '../../../src/base/clock.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { type LevelRange, supportedLevels } from '../../../src/domain/feature-levels.ts';
@@ -262,7 +263,7 @@ export class MemoryCluster {
   async run(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += stepMs) {
       this.clock.advance(stepMs);
-      await settled();
+      await nextTurn();
     }
   }
 
@@ -272,7 +273,7 @@ export class MemoryCluster {
       const found = look();
       if (found !== undefined) return found;
       this.clock.advance(stepMs);
-      await settled();
+      await nextTurn();
     }
     throw new Error(`waited ${msMax} virtual ms in vain for ${what}`);
   }
@@ -407,9 +408,4 @@ class LifeClock implements Clock {
     if (this.#held === undefined) callback();
     else this.#held.push(callback);
   }
-}
-
-/** Drains the microtask queue, where the fake disk runs its steps. */
-function settled(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
@@ -10,7 +11,7 @@ const second = 1_000;
 async function next(double: ConfigDouble, watch: AsyncGenerator<ConfigBatch, void>): Promise<ConfigBatch> {
   const batch = watch.next();
   // A long snapshot goes on in the next turn.
-  await new Promise<void>((resolve) => void setImmediate(resolve));
+  await nextTurn();
   double.replica.clock.advance(1);
   return must((await batch).value ?? undefined, 'a batch');
 }
@@ -46,7 +47,7 @@ describe('a watch of keys', () => {
     const progress = watch.next();
     for (let i = 1; i <= 5; i += 1) {
       await double.put('b', `${i}`);
-      await new Promise<void>((resolve) => void setImmediate(resolve));
+      await nextTurn();
       double.replica.clock.advance(second);
     }
     expect(shown(must((await progress).value ?? undefined, 'a batch'))).toBe('progress 6');
@@ -89,7 +90,7 @@ describe('a watch of keys', () => {
     const quiet = double.watch({ namespace: 'quiet' });
     await next(double, quiet);
     const batch = quiet.next();
-    await new Promise<void>((resolve) => void setImmediate(resolve));
+    await nextTurn();
     for (let i = 0; i < 10_010; i += 1) await double.put('busy', `${i}`);
     expect(double.replica.state.table('config').floor).toBeGreaterThan(0);
     await double.put('a', '1', { namespace: 'quiet' });
@@ -106,7 +107,7 @@ describe('a watch of keys', () => {
     const cutOff = double.watch();
     await cutOff.next();
     const refused = cutOff.next().catch((error: unknown) => error);
-    await new Promise<void>((resolve) => void setImmediate(resolve));
+    await nextTurn();
     double.replica.clock.advance(5 * second);
     expect(await refused).toMatchObject({ reason: 'NO_LEADER' });
     expect(waits.mock.calls.map(([, , , signal]) => signal.aborted)).toEqual([true]);

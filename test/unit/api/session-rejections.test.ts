@@ -1,4 +1,5 @@
 // The errors that a session stream gets from a member that cannot serve it.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
@@ -87,11 +88,6 @@ it('returns a retry delay, and does not retry itself, when the request id table 
   expect([replica.executed, hub.streams]).toEqual([1, 0]);
 });
 
-/** Flushes pending promises. */
-function settled(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
-
 /** The first attempt of each command has an unknown outcome. */
 class ForgetfulReplica extends ReplicaDouble {
   readonly asked: Command[] = [];
@@ -122,9 +118,9 @@ it('generates a request id if the client gave none, so that retries open only on
   const caller = { actor: 'test', origin: 'test' };
   for (const requestId of ['', '', 'mine']) {
     hub.open({ sessionId: 0, ttlMs: 5_000, requestId, attachment: 0, clusterId: '' }, sink, caller);
-    await settled();
+    await nextTurn();
     replica.clock.advance(100);
-    await settled();
+    await nextTurn();
   }
   const ids = replica.asked.map(({ requestId }) => requestId);
   expect(ids).toHaveLength(6);

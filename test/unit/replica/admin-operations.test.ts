@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
@@ -98,8 +99,6 @@ async function told(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
 describe('AdminOperations', () => {
   let bench: Bench;
 
@@ -111,13 +110,13 @@ describe('AdminOperations', () => {
 
   it('completes an operation only once its non-joint membership is committed', async () => {
     const order = told(promote());
-    await settled();
+    await nextTurn();
     const joint: Membership = { ...three, voters: [...three.voters, record('d')], outgoing: three.voters };
     bench.orders.known({ inForce: joint, committed: joint, committedIndex: 11, cause: undefined });
     bench.orders.known({ inForce: votersOnly(joint.voters), committed: joint, committedIndex: 0, cause: undefined });
     let outcome = '';
     order.then((value) => (outcome = value)).catch(() => undefined);
-    await settled();
+    await nextTurn();
     expect(outcome).toBe('');
     const last = votersOnly(joint.voters);
     bench.orders.known({ inForce: last, committed: last, committedIndex: 12, cause: undefined });
@@ -129,7 +128,7 @@ describe('AdminOperations', () => {
     const inForce: Membership = { ...votersOnly(['a', 'b', 'd'].map(record)), outgoing: three.voters };
     bench.orders.known({ inForce, committed: three, committedIndex: 0, cause: undefined });
     const again = told(bench.orders.changeMembership({ kind: 'replace', memberId: 'c', by: 'd' }, false));
-    await settled();
+    await nextTurn();
     expect(bench.proposed).toEqual([{ kind: 'replace', id: 'c', by: record('d') }]);
     const last: Membership = { ...votersOnly(inForce.voters), removedIds: ['c'] };
     bench.orders.known({ inForce: last, committed: last, committedIndex: 12, cause: undefined });
@@ -144,12 +143,12 @@ describe('AdminOperations', () => {
     expect(await told(bench.orders.transferLeadership('c'))).toBe('OVERLOADED');
     const responses: ExecuteOutcome[] = [];
     bench.orders.handle('b', encodeOperation({ kind: 'transfer', to: 'b' }), (outcome) => responses.push(outcome));
-    await settled();
+    await nextTurn();
     expect(responses).toMatchObject([{ ok: false, error: { reason: 'OVERLOADED' } }]);
     bench.orders.stop(new RollcallError('NOT_SERVING', 'stops'));
     expect(new Set(await Promise.all(waiting))).toEqual(new Set(['NOT_SERVING']));
     promote().catch(() => undefined);
-    await settled();
+    await nextTurn();
     expect(bench.changes).toHaveLength(pendingOperationsMax);
   });
 
@@ -170,20 +169,20 @@ describe('AdminOperations', () => {
     await expect(add()).rejects.toMatchObject(refused);
     bench.connected = ['c'];
     void told(add());
-    await settled();
+    await nextTurn();
     expect(bench.proposed.splice(0)).toEqual([{ kind: 'add-learner', member: by, autoPromote: false }]);
     const inForce: Membership = { ...three, learners: [{ ...by, autoPromote: false }] };
     bench.orders.known({ inForce, committed: inForce, committedIndex: 11, cause: undefined });
     bench.connected = ['b', 'c'];
     await expect(replace(false)).rejects.toMatchObject(refused);
     void told(replace(true));
-    await settled();
+    await nextTurn();
     expect(bench.proposed).toEqual([{ kind: 'replace', id: 'b', by }]);
   });
 
   it('records a forwarded address only for its sender', async () => {
     bench.orders.handle('b', encodeOperation({ kind: 'move', peerAddress: 'b:2' }), () => undefined);
-    await settled();
+    await nextTurn();
     expect(bench.proposed).toEqual([{ kind: 'set-address', id: 'b', peerAddress: 'b:2' }]);
   });
 
@@ -203,11 +202,11 @@ describe('AdminOperations', () => {
 
   it('reports OUTCOME_UNKNOWN on timeout and on a leader change', async () => {
     const late = told(promote());
-    await settled();
+    await nextTurn();
     for (let tick = 1; tick <= 39; tick++) bench.orders.tick(tick);
     expect(await late).toBe('OUTCOME_UNKNOWN');
     const lost = told(promote());
-    await settled();
+    await nextTurn();
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     bench.orders.roleChanged();
     expect(await lost).toBe('OUTCOME_UNKNOWN');
@@ -219,16 +218,16 @@ describe('AdminOperations', () => {
     // The peers were heard before the request, but not after it.
     [bench.connected, bench.nowMs] = [['b', 'c'], 1];
     const refused = removed();
-    await settled();
+    await nextTurn();
     for (let tick = 1; tick <= 10; tick++) bench.orders.tick(tick);
     expect(await refused).toBe('QUORUM_AT_RISK');
     expect(bench.changes).toEqual([]);
     [bench.connected, bench.nowMs] = [[], 0];
     const taken = removed();
-    await settled();
+    await nextTurn();
     bench.connected = ['c'];
     bench.orders.tick(11);
-    await settled();
+    await nextTurn();
     expect(bench.changes).toEqual(['remove']);
     bench.orders.stop(new RollcallError('NOT_SERVING', 'stops'));
     expect(await taken).toBe('NOT_SERVING');
@@ -239,7 +238,7 @@ describe('AdminOperations', () => {
       bench.orders.changeMembership({ kind: 'remove', memberId: 'b' }, false),
       bench.orders.transferLeadership('b'),
     ].map(told);
-    await settled();
+    await nextTurn();
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     bench.orders.roleChanged();
     expect(await Promise.all(orders)).toEqual(['NOT_PROPOSED', 'NOT_PROPOSED']);
@@ -256,7 +255,7 @@ describe('AdminOperations', () => {
     expect(bench.changes).toEqual([]);
     bench.found = formOf('d', 'joining');
     added().catch(() => undefined);
-    await settled();
+    await nextTurn();
     expect(bench.changes).toEqual(['add-learner']);
   });
 
@@ -269,7 +268,7 @@ describe('AdminOperations', () => {
     expect(bench.changes).toEqual([]);
     bench.connected = [];
     added().catch(() => undefined);
-    await settled();
+    await nextTurn();
     expect(bench.changes).toEqual(['set-address']);
   });
 
@@ -277,7 +276,7 @@ describe('AdminOperations', () => {
     bench.connected = ['b', 'c'];
     const done = told(bench.orders.transferLeadership('b'));
     const failed = told(bench.orders.transferLeadership('c'));
-    await settled();
+    await nextTurn();
     bench.orders.transfersEnded([
       { to: 'c', outcome: 'timed-out' },
       { to: 'b', outcome: 'transferred' },
@@ -289,14 +288,14 @@ describe('AdminOperations', () => {
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     const responses: ExecuteOutcome[] = [];
     bench.orders.handle('b', encodeOperation({ kind: 'transfer', to: 'b' }), (outcome) => responses.push(outcome));
-    await settled();
+    await nextTurn();
     expect(responses).toMatchObject([{ ok: false, error: { reason: 'NOT_PROPOSED' } }]);
   });
 
   it('forwards an operation to the leader', async () => {
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
     promote().catch(() => undefined);
-    await settled();
+    await nextTurn();
     expect(bench.asked.map(decodeOperation)).toEqual([
       { kind: 'membership', order: { kind: 'promote', memberId: 'd' }, force: true },
     ]);

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
@@ -12,7 +13,7 @@ function entry(index: number): Entry {
 async function pass(clock: ManualClock): Promise<void> {
   for (let i = 0; i < 5; i++) {
     clock.advance(1);
-    await new Promise((resolve) => setImmediate(resolve));
+    await setImmediate();
   }
 }
 

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
@@ -69,7 +70,7 @@ class Forming {
   async pass(ms: number): Promise<void> {
     for (let at = 0; at < ms; at += 50) {
       this.clock.advance(50);
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextTurn();
     }
   }
 

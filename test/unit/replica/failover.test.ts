@@ -1,10 +1,9 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { Failover } from '../../../src/core/replica/consensus/failover.ts';
 import type { ProbeResult } from '../../../src/core/transport/types.ts';
-
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 class Bench {
   readonly clock = new ManualClock();
@@ -49,7 +48,7 @@ class Bench {
 
   async run(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed++) {
-      await settled();
+      await nextTurn();
       this.clock.advance(1);
     }
   }

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
@@ -12,7 +13,7 @@ const hash = '0'.repeat(16);
 async function pass(clock: ManualClock, ms: number): Promise<void> {
   for (let i = 0; i < ms; i += 5) {
     clock.advance(5);
-    await new Promise((resolve) => setImmediate(resolve));
+    await nextTurn();
   }
 }
 

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
@@ -52,7 +53,7 @@ class Watching {
   async pass(seconds: number): Promise<void> {
     for (let i = 0; i < seconds; i += 1) {
       this.clock.advance(1_000);
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextTurn();
     }
   }
 }

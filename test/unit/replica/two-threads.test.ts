@@ -1,4 +1,5 @@
 // Behaviour specific to running a member on two threads, either of which may stall alone.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { ConsensusEvents } from '../../../src/core/replica/consensus/consensus-port.ts';
@@ -179,7 +180,7 @@ it('both sides release a snapshot that the other rejects unread', async () => {
   const outcomes = Promise.allSettled([sent, received]);
   for (let i = 0; i < 10; i++) {
     clock.advance(1);
-    await new Promise((resolve) => setImmediate(resolve));
+    await nextTurn();
   }
   expect(await outcomes).toMatchObject([{ reason: { message: 'refused' } }, { reason: { message: 'refused' } }]);
   expect(left).toEqual(['sent', 'received']);

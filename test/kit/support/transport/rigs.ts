@@ -1,4 +1,5 @@
 // Drivers for the gRPC and in-memory transports, used by the conformance suite.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ManualClock } from '../../fakes/manual-clock.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
@@ -64,7 +65,7 @@ export function memoryRig(options: Omit<MemoryNetworkOptions, 'clock'> = {}): Me
   // Promises of the code under test settle between the steps of the clock.
   const step = async (): Promise<void> => {
     clock.advance(1);
-    await new Promise((resolve) => setImmediate(resolve));
+    await nextTurn();
   };
   return {
     clock,

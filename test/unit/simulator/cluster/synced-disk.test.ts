@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { openHardState } from '../../../../src/core/storage/log/hard-state-file.ts';
@@ -97,7 +98,7 @@ describe('SyncedDisk', () => {
     const found = await openHardState(disk.fork().crash(keepNothing), { isNewDirectory: false });
     expect(found.current).toEqual(synced.hardState());
     hold.release();
-    await new Promise<void>((resolve) => void setImmediate(resolve));
+    await nextTurn();
     expect(synced.hardState()).toEqual({ term: 4, vote: 'c', boot: 1 });
   });
 });
