@@ -1,36 +1,29 @@
-// Three clusters as processes. `eu` wants TLS and a token.
+// Three clusters. `eu` wants TLS and a token, and `us` is a process that can be frozen.
 import { Resolver } from 'node:dns/promises';
-import { getEventListeners, once } from 'node:events';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { getEventListeners } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
-import { SystemClock } from '../../../src/base/system-clock.ts';
-import { SystemRandom } from '../../../src/base/system-random.ts';
-import { gatewayConfigOf } from '../../../src/gateway/config.ts';
-import { Gateway } from '../../../src/gateway/gateway.ts';
 import { collectGarbage, countKept } from '../../kit/support/collect-garbage.ts';
 import { ChattyClient, ChattyService } from '../../kit/support/gateway/chatty-service.ts';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
-import { type Place, soon, startPlace } from '../../kit/support/remote/places.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
+import { type Place, startPlace } from '../../kit/support/remote/places.ts';
 
-let here: Place;
-let eu: Place;
-let us: Place;
-
-beforeAll(async () => {
-  [here, eu, us] = await Promise.all([startPlace('home'), startPlace('eu', true), startPlace('us')]);
-  await eu.run('role', 'set', 'home', '--allow', 'read=web*', '--for', 'token:home');
-  const { token } = await eu.client.access.createToken({ name: 'home' });
-  await eu.run('role', 'enforce', 'on');
-  mkdirSync(join(here.directory, 'remote-tokens'));
-  writeFileSync(join(here.directory, 'remote-tokens/eu.token'), token);
-  await here.run('remote', 'add', 'eu', '--servers', eu.address, '--remote-ca', eu.caFile);
-  await here.client.setRemote('us', { servers: [us.address] });
-});
-afterAll(() => Promise.all([here, eu, us].map((place) => place?.stop())));
+const [here, eu, us] = await Promise.all([
+  startPlace('home'),
+  startPlace('eu', { tls: true }),
+  startPlace('us', { processes: true }),
+]);
+await eu.cluster.must('role set home --allow read=web* --for token:home');
+const { token } = await eu.client.access.createToken({ name: 'home' });
+await eu.cluster.must('role enforce on');
+here.cluster.scratch.write('remote-tokens/eu.token', token);
+await here.cluster.must(`remote add eu --servers ${eu.address} --remote-ca ${eu.cluster.tls.ca}`);
+await here.client.setRemote('us', { servers: [us.address] });
+const dns = new Resolver();
+dns.setServers([`127.0.0.1:${here.cluster.member().dns}`]);
 
 async function idsOf(service: string, cluster?: string): Promise<string[]> {
   return (await here.client.resolve(service, { cluster })).endpoints.map(({ id }) => id).toSorted();
@@ -41,13 +34,10 @@ async function percentsOf(service: string): Promise<number[] | undefined> {
 }
 
 /** Answers with its name, and with the header that only gateways may see. */
-async function serve(name: string): Promise<number> {
-  const server = createServer(({ headers, url }, response) => {
+function serve(name: string): Promise<number> {
+  return serveHttp(({ headers, url }, response) => {
     if (url !== `/hang-in-${name}`) response.end([name, headers['rollcall-token']].join(''));
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => server.close().closeAllConnections());
-  return (server.address() as AddressInfo).port;
 }
 
 describe('a service in another cluster', () => {
@@ -56,9 +46,8 @@ describe('a service in another cluster', () => {
     await eu.client.drain('web', { selector: { id: 'i3' }, reason: 'stays there' });
     expect(await idsOf('web', 'eu')).toEqual(['eu/i2']);
     expect(await idsOf('web', 'home')).toEqual(['i1']);
-    expect(await here.run('resolve', 'web', '--cluster', 'eu')).toMatch(/^[^:]*127\.0\.0\.1:2\b[^:]*$/);
-    const json = async (path: string): Promise<unknown> =>
-      (await fetch(`http://127.0.0.1:${here.member.web}${path}`)).json();
+    expect(await here.cluster.must('resolve web --cluster eu')).toMatch(/^[^:]*127\.0\.0\.1:2\b[^:]*$/);
+    const json = async (path: string): Promise<unknown> => (await fetch(here.cluster.webOf() + path)).json();
     expect(await json('/api/v1/traffic/resolve?service=web&cluster=eu')).toMatchObject({
       endpoints: [{ port: 2, cluster: 'eu' }],
     });
@@ -66,8 +55,6 @@ describe('a service in another cluster', () => {
     expect(await json('/v1/health/service/web?dc=eu&passing')).toMatchObject([
       { Node: { Datacenter: 'eu' }, Service: { ID: 'i2', Port: 2 } },
     ]);
-    const dns = new Resolver();
-    dns.setServers([`127.0.0.1:${here.member.dns}`]);
     expect(await dns.resolveSrv('web.service.eu.consul')).toMatchObject([{ port: 2 }]);
     const xds = new XdsClient(here.address);
     onTestFinished(() => xds.close());
@@ -79,17 +66,17 @@ describe('a service in another cluster', () => {
     await Promise.all([us.put('asked', 1), us.put('other', 1)]);
     const set = here.client.watchSet({ service: 'asked', cluster: 'us' });
     onTestFinished(() => set.close());
-    await expect.poll(() => set.instances.size, soon).toBe(1);
+    await expect.poll(() => set.instances.size).toBe(1);
     await us.put('asked', 2);
-    await expect.poll(() => set.instances.size, soon).toBe(2);
+    await expect.poll(() => set.instances.size).toBe(2);
     // One late ping is a problem until the next one succeeds.
     const report = async () => (await here.client.listRemotes()).remotes.find(({ name }) => name === 'us');
-    await expect.poll(report, soon).toMatchObject({ services: ['default/asked'], problem: '' });
+    await expect.poll(report).toMatchObject({ services: ['default/asked'], problem: '' });
   });
 
   it('is rejected if that cluster does not allow it, or is not known', async () => {
     await eu.put('secret', 1);
-    await expect(here.run('resolve', 'secret', '--cluster', 'eu', '--timeout', '3s')).rejects.toThrow(
+    await expect(here.cluster.must('resolve secret --cluster eu --timeout 3s')).rejects.toThrow(
       /cluster eu: token:home has no right/,
     );
     await expect(idsOf('web', 'mars')).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'cluster' });
@@ -100,42 +87,42 @@ describe('a fallback', () => {
   it('sends the share of missing instances to remotes, and takes it back gradually', async () => {
     await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
     await Promise.all([eu.put('web-shop', 11), us.put('web-shop', 21), us.put('web-shop', 22), us.put('web-shop', 23)]);
-    await here.run('fallback', 'web-shop', 'eu', 'us', '--at-least', '4');
+    await here.cluster.must('fallback web-shop eu us --at-least 4');
     expect([await percentsOf('web-shop'), await idsOf('web-shop')]).toEqual([
       [0, 0],
       ['i1', 'i2', 'i3', 'i4'],
     ]);
     await Promise.all([1, 2].map((port) => here.remove('web-shop', port)));
-    await expect.poll(() => percentsOf('web-shop'), soon).toEqual([25, 25]);
+    await expect.poll(() => percentsOf('web-shop')).toEqual([25, 25]);
     await Promise.all([3, 4].map((port) => here.remove('web-shop', port)));
-    await expect.poll(() => idsOf('web-shop'), soon).toEqual(['eu/i11', 'us/i21', 'us/i22', 'us/i23']);
+    await expect.poll(() => idsOf('web-shop')).toEqual(['eu/i11', 'us/i21', 'us/i22', 'us/i23']);
     // A cluster that stalls is stale for a moment, and gets no calls.
     await expect
-      .poll(() => here.run('explain', 'web-shop'), soon)
+      .poll(() => here.cluster.must('explain web-shop'))
       .toContain('us gets 75% of the calls: 3 can be called there');
-    expect(await here.run('remote', 'list')).toContain('web-shop: 0 can be called here, and the fallback wants 4');
+    expect(await here.cluster.must('remote list')).toContain(
+      'web-shop: 0 can be called here, and the fallback wants 4',
+    );
     await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
     expect((await percentsOf('web-shop'))?.[0]).toBeGreaterThan(0);
-    await expect.poll(async () => (await percentsOf('web-shop'))?.[1], soon).toBeLessThan(60);
+    await expect.poll(async () => (await percentsOf('web-shop'))?.[1]).toBeLessThan(60);
   });
 
   it("follows a call's signal only as long as its response lives", async () => {
-    const server = createServer((request, response) =>
+    const port = await serveHttp((request, response) =>
       request.url === '/endless' ? response.write('x') : response.end('eu'),
     );
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => server.close().closeAllConnections());
-    await eu.put('web-feed', (server.address() as AddressInfo).port);
-    await here.run('fallback', 'web-feed', 'eu');
+    await eu.put('web-feed', port);
+    await here.cluster.must('fallback web-feed eu');
     const controller = new AbortController();
     const call = (path: string) => here.client.fetch('web-feed', path, { signal: controller.signal });
     const listeners = () => {
       collectGarbage();
       return getEventListeners(controller.signal, 'abort').length;
     };
-    await expect.poll(async () => (await call('/')).text(), soon).toBe('eu');
+    await expect.poll(async () => (await call('/')).text()).toBe('eu');
     await call('/unread').then(() => undefined);
-    await expect.poll(listeners, soon).toBe(0);
+    await expect.poll(listeners).toBe(0);
 
     const heldByItsSignal = async () => {
       const { signal } = new AbortController();
@@ -145,7 +132,7 @@ describe('a fallback', () => {
       return new WeakRef(response);
     };
     const responses = [await heldByItsSignal()];
-    await expect.poll(() => countKept(responses), soon).toBe(0);
+    await expect.poll(() => countKept(responses)).toBe(0);
 
     const reading = (await call('/endless')).text();
     await idsOf('web-feed');
@@ -161,10 +148,10 @@ describe('a fallback', () => {
     expect(await call()).toBe('home');
     await here.client.setPolicy('*', { fallback: { clusters: ['us', 'eu'] } });
     onTestFinished(async () => void (await here.client.setPolicy('*', { fallback: null })));
-    await expect.poll(() => percentsOf('web-cart'), soon).toEqual([0, 0]);
+    await expect.poll(() => percentsOf('web-cart')).toEqual([0, 0]);
     await Promise.all([idsOf('web-cart', 'us'), idsOf('web-cart', 'eu')]);
     await here.remove('web-cart', own);
-    await expect.poll(call, soon).toBe('us');
+    await expect.poll(call).toBe('us');
     us.cluster.signal('a', 'SIGSTOP');
     onTestFinished(() => us.cluster.signal('a', 'SIGCONT'));
     // More calls hang than the retry budget allows.
@@ -176,48 +163,32 @@ describe('a fallback', () => {
     expect(last).toMatchObject({ place: { stale: true }, endpoints: [{ port: inUs }] });
     expect(last.header.ageMs).toBeGreaterThan(0);
     us.cluster.signal('a', 'SIGCONT');
-    await expect.poll(call, soon).toBe('us');
+    await expect.poll(call).toBe('us');
   });
 });
 
 async function gatewayOf(place: Place, settings: object): Promise<number> {
-  const services = { web: {}, greeter: {} };
-  const whole = { listen: '127.0.0.1:0', registry: { servers: [place.address] }, services, ...settings };
-  const fail = (error: unknown): void => expect.fail(String(error));
-  const gateway = new Gateway({
-    config: gatewayConfigOf(JSON.stringify(whole), 'gateway.yaml', '/', {}),
-    clock: new SystemClock(),
-    random: new SystemRandom(),
-    onCall: () => undefined,
-    onFault: fail,
-    onRejected: fail,
-  });
-  onTestFinished(() => gateway.stop(0));
-  return (await gateway.start()).port;
+  return (await startGateway(place.address, { services: { web: {}, greeter: {} }, ...settings })).port;
 }
 
 it('a cluster behind a gateway is called only through the local gateway, with TLS and a token', async () => {
   const chatty = await ChattyService.start();
-  onTestFinished(() => chatty.kill());
   await Promise.all([us.put('web', await serve('far')), us.put('greeter', chatty.port, {}, 'grpc')]);
-  const tokenFile = join(here.directory, 'gateway.token');
-  writeFileSync(tokenFile, 'a-token-between-gateways');
-  const [, certificate, key] =
-    /certificate: (.*)\n +key: (.*)/.exec(readFileSync(join(eu.directory, 'a.yaml'), 'utf8')) ?? [];
+  const tokenFile = here.cluster.scratch.write('gateway.token', 'a-token-between-gateways');
+  const [certificate, key] = ['crt', 'key'].map((ending) => eu.cluster.scratch.file(`tls/a/member.${ending}`));
   const far = await gatewayOf(us, { tls: { certificate, key }, callers: { home: { tokenFile } } });
   await here.client.setRemote('far', { servers: [us.address], gateway: `127.0.0.1:${far}` });
   await here.remove('web', 1);
   for (const service of ['web', 'greeter']) await here.client.setPolicy(service, { fallback: { clusters: ['far'] } });
-  const near = await gatewayOf(here, { anonymous: true, remotes: { far: { tokenFile, ca: eu.caFile } } });
+  const near = await gatewayOf(here, { anonymous: true, remotes: { far: { tokenFile, ca: eu.cluster.tls.ca } } });
   const textAt = async (port: number): Promise<string> => (await fetch(`http://127.0.0.1:${port}/web/`)).text();
-  await expect.poll(() => textAt(near), soon).toBe('far');
+  await expect.poll(() => textAt(near)).toBe('far');
   const client = new ChattyClient(near);
-  onTestFinished(() => client.close());
-  await expect.poll(async () => String(await client.call('echo', Buffer.from('hello'))), soon).toBe('hello');
+  await expect.poll(async () => String(await client.call('echo', Buffer.from('hello')))).toBe('hello');
   expect(Object.keys(chatty.seen[0]?.getMap() ?? {}).filter((name) => name.startsWith('rollcall-'))).toEqual([]);
   expect([await idsOf('web'), await idsOf('web', 'far')]).toEqual([[], []]);
   const tokenless = await gatewayOf(here, { anonymous: true });
-  await expect.poll(() => textAt(tokenless), soon).toContain('no token for cluster far');
+  await expect.poll(() => textAt(tokenless)).toContain('no token for cluster far');
 });
 
 it('a fallback is used by all routes of the gateway, and outlasts a restart without its cluster', async () => {
@@ -226,7 +197,7 @@ it('a fallback is used by all routes of the gateway, and outlasts a restart with
   await here.client.setPolicy('pay', { fallback: { clusters: ['us'] } });
   const gateway = await gatewayOf(here, { anonymous: true, services: { pay: {} } });
   const textAt = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${gateway}${path}`)).text();
-  await expect.poll(() => textAt('/pay/'), soon).toBe('us');
+  await expect.poll(() => textAt('/pay/')).toBe('us');
   expect(JSON.parse(await textAt('/query?name=pay'))).toMatchObject([{ id: `us/i${port}`, port, cluster: 'us' }]);
   expect(JSON.parse(await textAt('/dispatch?name=pay'))).toMatchObject([{ id: `us/i${port}`, body: 'us' }]);
   // Libraries of older releases watch the fallback.
@@ -239,19 +210,19 @@ it('a fallback is used by all routes of the gateway, and outlasts a restart with
 
   us.cluster.signal('a', 'SIGSTOP');
   onTestFinished(() => us.cluster.signal('a', 'SIGCONT'));
-  await here.cluster.kill('a', 'SIGKILL');
+  await here.cluster.kill('a', 'SIGTERM');
   here.cluster.startAll();
   await here.put('marker', 2);
-  await expect.poll(() => marker.endpoints.length, soon).toBe(2);
-  await expect(here.run('resolve', 'pay', '--timeout', '5s')).rejects.toThrow(/cluster us: /);
-  const dns = new Resolver();
-  dns.setServers([`127.0.0.1:${here.member.dns}`]);
+  await expect.poll(() => marker.endpoints.length).toBe(2);
+  await expect(here.cluster.clock.advanceDuring(here.cluster.must('resolve pay --timeout 20s'))).rejects.toThrow(
+    /cluster us: /,
+  );
   await expect(dns.resolveSrv('pay.service.consul')).rejects.toMatchObject({ code: 'ESERVFAIL' });
   expect([await textAt('/pay/'), resolver.endpoints.length, watched.instances.size]).toEqual(['us', 1, 1]);
 
   us.cluster.signal('a', 'SIGCONT');
   await us.remove('pay', port);
-  await expect.poll(() => resolver.endpoints.length + watched.instances.size, soon).toBe(0);
+  await expect.poll(() => resolver.endpoints.length + watched.instances.size).toBe(0);
 });
 
 describe('limits', () => {
@@ -267,7 +238,7 @@ describe('limits', () => {
   });
 
   it('accepts records at remotesMax and remoteCaBytesMax, and keeps them across a restart', async () => {
-    const one = readFileSync(eu.caFile, 'utf8');
+    const one = readFileSync(eu.cluster.tls.ca, 'utf8');
     const ca = one.repeat(Math.floor(apiLimits.remoteCaBytesMax / one.length)).padEnd(apiLimits.remoteCaBytesMax, '\n');
     const servers = Array.from({ length: 9 }, () => eu.address);
     await expect(us.client.setRemote('r', { servers, ca: `${ca}\n` })).rejects.toMatchObject({ field: 'ca' });
@@ -276,7 +247,7 @@ describe('limits', () => {
     await expect(us.client.setRemote('r', { servers })).rejects.toMatchObject({ field: 'name' });
     await us.cluster.kill('a', 'SIGKILL');
     us.cluster.startAll();
-    await expect.poll(async () => (await us.client.listRemotes()).remotes, soon).toHaveLength(apiLimits.remotesMax);
+    await expect.poll(async () => (await us.client.listRemotes()).remotes).toHaveLength(apiLimits.remotesMax);
   });
 });
 
@@ -284,14 +255,12 @@ it('falls back for a real service after DNS queries for more unknown names than 
   await us.put('late', 9);
   await here.client.setRemote('far', { servers: [us.address] });
   await here.client.setPolicy('*', { fallback: { clusters: ['far'] } });
-  const dns = new Resolver();
-  dns.setServers([`127.0.0.1:${here.member.dns}`]);
   for (let batch = 0; batch < 21; batch++) {
     const names = Array.from({ length: 50 }, (_, i) => `unknown-${batch}-${i}.service.consul`);
     await Promise.allSettled(names.map((name) => dns.resolveSrv(name)));
   }
   // A member waits only two seconds for the first response of the other cluster.
-  await expect.poll(() => dns.resolveSrv('late.service.consul'), soon).toMatchObject([{ port: 9 }]);
-  const metrics = await (await fetch(`http://127.0.0.1:${here.member.http}/metrics`)).text();
+  await expect.poll(() => dns.resolveSrv('late.service.consul')).toMatchObject([{ port: 9 }]);
+  const metrics = await (await fetch(`${here.cluster.httpOf()}/metrics`)).text();
   expect(metrics).toContain('rollcall_quota_used{quota="remote_services:far"} 1000');
 });

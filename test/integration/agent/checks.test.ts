@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { type AddressInfo, createServer as createTcpServer } from 'node:net';
-import { Server, ServerCredentials, type sendUnaryData } from '@grpc/grpc-js';
+import { createServer as createTcpServer } from 'node:net';
+import { Server, type sendUnaryData } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import { planOf } from '../../../src/agent/checks/check-plan.ts';
 import type { CheckResult } from '../../../src/agent/checks/check-result.ts';
@@ -12,6 +12,8 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
 import { nodeLimits } from '../../../src/frontends/consul/agent-protocol.ts';
 import { Fields } from '../../../src/frontends/consul/body.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
 
 function run(definition: object): Promise<CheckResult> {
   return new Promise((resolve) => {
@@ -32,8 +34,7 @@ it('runs HTTP and TCP checks', async () => {
       response.end(`${method} ${headers.host} ${headers.authorization}`);
     }
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const at = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const at = `127.0.0.1:${await listen(server)}`;
   const paths = { 204: 'passing', 429: 'warning', 302: 'critical', '302/200': 'passing', '302/503': 'critical' };
   for (const [path, status] of Object.entries(paths))
     expect([path, await statusOf({ HTTP: `http://${at}/${path}` })]).toEqual([path, status]);
@@ -61,16 +62,13 @@ it.each([
   const server = createTcpServer((socket) =>
     socket.on('error', () => undefined).once('data', () => socket.end(response)),
   );
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const HTTP = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const HTTP = `http://127.0.0.1:${await listen(server)}`;
   expect(await statusOf({ HTTP })).toBe(passes ? 'passing' : 'critical');
   expect(await runCheck(parseCheck(HTTP), 60_000)).toBe(passes ? undefined : `${HTTP} answers 101`);
 });
 
 it('runs gRPC and H2PING checks', async () => {
   const server = new Server();
-  onTestFinished(() => server.forceShutdown());
   const unknownField = [0x12, 1, 65];
   const same = (bytes: Buffer): Buffer => bytes;
   const handle = ({ request }: { request: Buffer }, respond: sendUnaryData<Buffer>): void =>
@@ -78,9 +76,7 @@ it('runs gRPC and H2PING checks', async () => {
       ? respond({ code: 5 })
       : respond(null, Buffer.of(...unknownField, 8, request.equals(Buffer.from('\n\x04down')) ? 2 : 1));
   server.register('/grpc.health.v1.Health/Check', handle, same, same, 'unary');
-  const at = await new Promise<string>((resolve) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, port) => resolve(`127.0.0.1:${port}`));
-  });
+  const at = `127.0.0.1:${await serveGrpc(server)}`;
   const checks = [{ GRPC: at }, { H2PING: at, H2PingUseTLS: false }, { GRPC: `${at}/down` }, { GRPC: `${at}/unknown` }];
   expect(await Promise.all(checks.map(statusOf))).toEqual(['passing', 'passing', 'critical', 'critical']);
 });

@@ -1,11 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { networkInterfaces, tmpdir } from 'node:os';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { evaluatedAddress, type Machine } from '../../../src/agent/config/address-templates.ts';
 import type { Tokens } from '../../../src/agent/config/consul-config.ts';
 import { readConsulData } from '../../../src/agent/config/consul-data.ts';
 import { checkPlaintext, readSettings, type Settings, startupOf } from '../../../src/agent/config/settings.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 let directory: string;
 let warnings: string[];
@@ -13,10 +14,9 @@ const warn = (message: unknown): void => void warnings.push(String(message).repl
 const log = { info: () => undefined, warn, error: warn };
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-config-'));
+  directory = new Scratch().path;
   warnings = [];
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 function write(files: Readonly<Record<string, string | object>>): void {
   for (const [name, content] of Object.entries(files)) {

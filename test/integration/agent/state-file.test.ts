@@ -1,8 +1,8 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { StateFile } from '../../../src/agent/node/state-file.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const empty = { services: [], checks: [], maintenance: [] };
 let directory: string;
@@ -12,11 +12,10 @@ const warn = (message: unknown): void => void warnings.push(String(message));
 const open = (): Promise<StateFile> => StateFile.open(directory, { info: () => undefined, warn, error: warn });
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-state-'));
+  directory = new Scratch().path;
   path = join(directory, 'agent.json');
   warnings = [];
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 /** Resolves with the secret of the lease. */
 async function runOnce(name = 'one'): Promise<string> {

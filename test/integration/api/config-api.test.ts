@@ -1,23 +1,13 @@
 // Configuration as programs use it: a client and a real member in this process.
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { describe, expect, it } from 'vitest';
 import type { ConfigChange } from '../../../src/client/config/config-types.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { startRegistry } from '../../../src/testkit/index.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
-let registry: TestRegistry;
-let client: RollcallClient;
-
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address });
-  await until(async () => (await client.status()).featureLevel >= 7 || undefined, 'the feature level', 30_000);
-});
-
-afterAll(async () => {
-  client.close();
-  await registry.stop();
-});
+const registry = await startRegistry();
+cleanUp(() => registry.stop());
+const client = newClient({ servers: registry.address });
 
 describe('a key', () => {
   it('records the versions of its value and their authors', async () => {
@@ -136,10 +126,9 @@ it('a watch sends a snapshot, then each change, and resumes after an outage', as
   await config.put('watched/b', '2');
   expect((await next()).changed).toMatchObject([{ key: 'watched/b', text: '2' }]);
   registry.disconnect();
-  const other = new RollcallClient({ servers: registry.address });
+  const other = newClient({ servers: registry.address });
   registry.reconnect();
   await other.config.delete('watched/a');
-  other.close();
   const change = await next();
   expect(change.changed).toMatchObject([{ key: 'watched/a', deleted: true }]);
   expect([...change.entries.keys()]).toEqual(['watched/b']);

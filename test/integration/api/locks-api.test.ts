@@ -1,27 +1,13 @@
 // Locks as programs use them: clients and a real member in this process.
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { SystemClock } from '../../../src/base/system-clock.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it } from 'vitest';
 import type { ListedLock } from '../../../src/client/locks/lock-types.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
+import { startProxy } from '../../kit/support/client/proxy.ts';
 
-let registry: TestRegistry;
-let client: RollcallClient;
-let other: RollcallClient;
-
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address });
-  other = new RollcallClient({ servers: registry.address });
-  await until(async () => (await client.status()).featureLevel >= 7 || undefined, 'the feature level', 30_000);
-});
-
-afterAll(async () => {
-  client.close();
-  other.close();
-  await registry.stop();
-});
+const cluster = await startCluster();
+const [client, other] = [cluster.client(), cluster.client()];
 
 async function listed(name: string): Promise<ListedLock | undefined> {
   const { locks } = await client.listLocks({ prefix: name });
@@ -29,30 +15,7 @@ async function listed(name: string): Promise<ListedLock | undefined> {
 }
 
 const queueOf = (name: string, length: number): Promise<true> =>
-  until(async () => (await listed(name))?.waiting === length || undefined, `${length} to wait`, 10_000);
-
-/**
- * Counts a pause of the process as at most 100 ms, so that it cannot use up a short lease. `paceTime` would discard
- * the timers of the shared member when the test ends.
- */
-function hidePauses(): void {
-  const clock = new SystemClock();
-  const realMs = clock.monotonicMs.bind(clock);
-  let lastMs = realMs();
-  let shownMs = lastMs;
-  const read = (): number => {
-    const nowMs = realMs();
-    shownMs += Math.min(100, nowMs - lastMs);
-    lastMs = nowMs;
-    return shownMs;
-  };
-  const ticks = setInterval(read, 20);
-  const spy = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockImplementation(read);
-  onTestFinished(() => {
-    clearInterval(ticks);
-    spy.mockRestore();
-  });
-}
+  until(async () => (await listed(name))?.waiting === length);
 
 it('grants a lock in order, with increasing fencing tokens', async () => {
   const first = await client.lock('report', { reason: 'host-1' });
@@ -93,33 +56,32 @@ it('a failed or timed-out lock request names the holder and leaves nothing behin
 });
 
 it('a lock passes on when its client closes or its lease ends', async () => {
-  hidePauses();
-  const gone = new RollcallClient({ servers: registry.address });
+  const gone = cluster.client();
   const lock = await gone.lock('left', { ttlMs: 1_000 });
   const waits = client.lock('left');
   await queueOf('left', 1);
   gone.close();
   expect(lock.lost.aborted).toBe(true);
-  const next = await waits;
+  const next = await cluster.clock.advanceDuring(waits);
   expect(next.fence).toBeGreaterThan(lock.fence);
 
   const { holder } = (await listed('left')) ?? {};
   const isLost = new Promise((resolve) => next.lost.addEventListener('abort', resolve));
   await other.revokeLease({ leaseId: holder?.leaseId ?? 0 });
-  await isLost;
+  await cluster.clock.advanceDuring(isLost);
   expect(next.remainingMs).toBe(0);
 });
 
 it('a client that cannot renew considers its lock lost before the lease can expire', async () => {
-  hidePauses();
-  const lock = await client.lock('cut', { ttlMs: 3_000 });
+  const proxy = await startProxy(cluster.member().client);
+  const lock = await cluster.client({ servers: proxy.address }).lock('cut', { ttlMs: 3_000 });
   const isLost = new Promise<number>((resolve) => {
     lock.lost.addEventListener('abort', () => resolve(lock.remainingMs));
   });
-  registry.disconnect();
-  expect(await isLost).toBeGreaterThan(0);
-  registry.reconnect();
-  const next = await other.lock('cut');
+  proxy.disconnect();
+  expect(await cluster.clock.advanceDuring(isLost)).toBeGreaterThan(0);
+  proxy.reconnect();
+  const next = await cluster.clock.advanceDuring(other.lock('cut'));
   expect(next.fence).toBeGreaterThan(lock.fence);
   await next.unlock();
 });
@@ -137,15 +99,12 @@ it('many locks, views and watches on one client cause no listener leak warning',
   process.on('warning', onWarning);
   const { signal } = new AbortController();
   const many = Array.from({ length: 12 }, (_, i) => `many-${i}`);
-  try {
-    for (const name of many) await (await client.lock(name)).unlock();
-    const open = many.map(async (prefix) => client.config.view({ prefix, signal, parse: () => prefix }));
-    const watches = many.map((service) => client.watch({ service, signal }));
-    for (const view of open) (await view).close();
-    for (const watch of watches) watch.close();
-    await Promise.all(many.map(async (name) => (await client.lock(name)).unlock()));
-    expect(warnings).toEqual([]);
-  } finally {
-    process.off('warning', onWarning);
-  }
+  cleanUp(() => process.off('warning', onWarning));
+  for (const name of many) await (await client.lock(name)).unlock();
+  const open = many.map(async (prefix) => client.config.view({ prefix, signal, parse: () => prefix }));
+  const watches = many.map((service) => client.watch({ service, signal }));
+  for (const view of open) (await view).close();
+  for (const watch of watches) watch.close();
+  await Promise.all(many.map(async (name) => (await client.lock(name)).unlock()));
+  expect(warnings).toEqual([]);
 });

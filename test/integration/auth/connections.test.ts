@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, Socket } from 'node:net';
+import { createServer, Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, it } from 'vitest';
 import { ClientIdentities, connectionIdOf } from '../../../src/registry/auth/connections.ts';
@@ -8,6 +8,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { TlsAcceptor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 const nowMs = Date.now();
 const authority = await createCa('clients', nowMs);
@@ -36,9 +37,8 @@ it('two connections from the same source port have separate identities', async (
   };
   const door = new TlsAcceptor({ source: tls.source, callers: 'clients', protocol: 'h2', onConnection });
   // Two ports stand in for two addresses.
-  const servers = [0, 0].map((port) => createServer((socket) => door.take(socket)).listen(port, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const [first = 0, second = 0] = servers.map((server) => (server.address() as AddressInfo).port);
+  const serve = () => listen(createServer((socket) => door.take(socket)));
+  const [first, second] = [await serve(), await serve()];
   const [localPort = 0] = await freePorts(1);
   const open = async (port: number, credential: { readonly cert?: string; readonly key?: string }) => {
     const socket = new Socket().connect({ host: '127.0.0.1', port, localAddress: '127.0.0.1', localPort });
@@ -51,7 +51,6 @@ it('two connections from the same source port have separate identities', async (
   const actors = taken.map((socket) => identities.identityOf(connectionIdOf(socket))?.actor);
   expect(actors).toEqual(['anonymous', 'cert:operator']);
   for (const socket of sockets) socket.destroy();
-  for (const server of servers) server.close();
 });
 
 it('a connection keeps its identity when a former one from the same port closes late', () => {

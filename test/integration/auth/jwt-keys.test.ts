@@ -1,10 +1,10 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { JwtKeys, type JwtKeysLocation, openJwtVerifier } from '../../../src/server/jwt-keys.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { type KeysServer, keysServer } from './keys-server.ts';
 import { issuerName, newKey, setOf, signed } from '../../kit/support/auth/tokens.ts';
 
@@ -22,14 +22,10 @@ let asked: (string | undefined)[] = [];
 let body = '';
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'rollcall-keys-'));
+  folder = new Scratch().path;
   server = await keysServer(() => undefined);
   await writeFile(join(folder, 'ca.crt'), server.authority);
   await writeFile(join(folder, 'token'), `${secret}\n`);
-});
-afterAll(async () => {
-  await server.close();
-  await rm(folder, { recursive: true });
 });
 beforeEach(() => {
   clock = new ManualClock();

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 /** A JWKS server on 127.0.0.1, with its own CA. */
 export interface KeysServer {
@@ -19,10 +19,8 @@ export async function keysServer(respond: RequestListener): Promise<KeysServer> 
   const names = { name: 'keys', uri: 'https://issuer.example', hosts: ['127.0.0.1'], nowMs };
   const { certificate, key } = await issue(authority, names);
   const server = createServer({ cert: certificate, key }, (request, response) => started.answer(request, response));
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
   const started: KeysServer = {
-    url: `https://127.0.0.1:${(server.address() as AddressInfo).port}/openid/v1/jwks`,
+    url: `https://127.0.0.1:${await listen(server)}/openid/v1/jwks`,
     authority: authority.certificate,
     answer: respond,
     close: async () => {

@@ -1,8 +1,6 @@
 // The company login against a provider that has the habits of real ones. test/release/login uses a real one.
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { generateKeyPair, SignJWT } from 'jose';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -12,6 +10,7 @@ import { oidcSchema } from '../../../src/server/login/login-config.ts';
 import { OidcLogin } from '../../../src/server/login/oidc-login.ts';
 import { OidcProvider } from '../../../src/server/login/oidc-provider.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 const { privateKey } = await generateKeyPair('RS256');
 const alice = { email: 'alice@example.com', email_verified: true, groups: ['ops'] };
@@ -56,13 +55,8 @@ async function started(config: object = {}) {
         response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(json)),
       );
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const issuer: string = `http://127.0.0.1:${await listen(server)}`;
   const scratch = new Scratch();
-  onTestFinished(() => {
-    server.close();
-    scratch.remove();
-  });
   writeFileSync(scratch.file('key'), `${'k'.repeat(32)}\n`);
   writeFileSync(scratch.file('secret'), '\ufeffsecret\r\n');
   const files = { keyFile: scratch.file('key'), clientSecretFile: scratch.file('secret') };
@@ -222,7 +216,7 @@ it('keeps a refresh token that arrives after its caller has given up', async () 
   timers.mock.calls[0]?.[1]();
   await expect(late).rejects.toThrow('it does not respond');
   // The member has the result once it sets the timers that forget it.
-  await expect.poll(() => timers.mock.calls.length, { timeout: 30_000 }).toBe(3);
+  await expect.poll(() => timers.mock.calls.length).toBe(3);
   timers.mock.calls[2]?.[1]();
   expect((await login.renew(renewal, unnamed)).login.groups).toEqual(['group:ops']);
   expect(provider.lastRefreshToken).toBe('refresh-2');
@@ -286,7 +280,7 @@ it('limits the logins that wait for the provider, by address and in all', async 
   const waiting: Promise<unknown>[] = [];
   for (const address of ['a', 'b', 'c', 'd']) {
     waiting.push(...Array.from({ length: 16 }, () => finish(address)));
-    await expect.poll(() => calls.mock.calls.length, { timeout: 30_000 }).toBe(waiting.length);
+    await expect.poll(() => calls.mock.calls.length).toBe(waiting.length);
     await expect(finish(address)).rejects.toThrow('16 other logins from your address');
   }
   await expect(finish('e')).rejects.toThrow('64 other logins wait');

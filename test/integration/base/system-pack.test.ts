@@ -1,8 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { Pack, packOf, writePackOffset } from '../../../src/base/system-pack.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const contents = { 'dist/a.cjs': 'first', empty: '', 'proto/ä.proto': 'last' };
 const packed = packOf(Object.entries(contents).map(([name, text]) => [name, Buffer.from(text)]));
@@ -16,14 +16,13 @@ describe('the pack of an executable', () => {
   const all = (): unknown => Object.fromEntries(pack.names.map((name) => [name, String(pack.read(name))]));
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rollcall-pack-'));
+    folder = new Scratch().path;
     file = join(folder, 'rollcall');
     writeFileSync(file, Buffer.concat([before, packed]));
     writePackOffset(file, packed);
     mapped = readFileSync(file).subarray(before.length);
     pack = new Pack(mapped, file);
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
 
   it('is read from the file, not from its mapped pages', () => {
     mapped.fill('?', mapped.length - 'firstlast'.length);

@@ -1,22 +1,20 @@
 // Random states, files and identities: `apply --diff` names what the real run does, and `apply` accepts each dump.
-import { writeFileSync } from 'node:fs';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { execute } from '../../../src/cli/apply/execution.ts';
 import { Permissions } from '../../../src/cli/apply/permissions.ts';
 import { planOf } from '../../../src/cli/apply/plan.ts';
 import type { JsonFields } from '../../../src/cli/output/json-documents.ts';
 import { IdentityOrders } from '../../../src/client/admin/identity-orders.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { objectText } from '../../../src/domain/applied.ts';
 import { relayIdentityKey, relayKey } from '../../../src/domain/security/relays.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { type CliResult, cliWith } from '../../kit/fixtures/run-cli.ts';
+import type { CliResult } from '../../kit/fixtures/run-cli.ts';
 
-const scratch = new Scratch();
+const cluster = await startCluster();
+const client = cluster.client();
 /** `team` may change neither roles nor rules for callers. */
 const rules = {
   merge: 'admin=*',
@@ -27,28 +25,16 @@ const rules = {
   keyless: 'read,register,operate=*',
 };
 type Who = keyof typeof rules;
-let registry: TestRegistry;
-let client: RollcallClient;
 
 function run(line: string, who?: Who, stdin = ''): Promise<CliResult> {
-  const credential = who === undefined ? [] : ['--token-file', scratch.file(who)];
-  return cliWith(stdin, ...line.trim().split(/ +/), '--server', registry.address, ...credential);
+  return cluster.cli(who === undefined ? line : `${line} --token-file ${cluster.scratch.file(who)}`, stdin);
 }
 
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address });
-  for (const [name, allowed] of Object.entries(rules)) {
-    writeFileSync(scratch.file(name), (await client.access.createToken({ name })).token);
-    await run(`role set ${name} --allow ${allowed} --for token:${name}`);
-  }
-  await client.access.enforce('on');
-});
-afterAll(async () => {
-  client.close();
-  await registry.stop();
-  scratch.remove();
-});
+for (const [name, allowed] of Object.entries(rules)) {
+  cluster.scratch.write(name, (await client.access.createToken({ name })).token);
+  await cluster.must(`role set ${name} --allow ${allowed} --for token:${name}`);
+}
+await client.access.enforce('on');
 
 // In files and commands, @ stands for the number of the case, which keeps their objects apart.
 const maybe = <T>(...values: T[]): fc.Arbitrary<T[]> => fc.subarray(values, { maxLength: 1 });
@@ -126,7 +112,7 @@ const listedBy = ({ stdout }: CliResult): Listed => (JSON.parse(stdout) as { obj
 const outcomesOf = (objects: Listed): Record<string, string> =>
   Object.fromEntries(objects.map((each) => [objectText(each), each.outcome]));
 
-it('previews what the real run does, and accepts each dump', { timeout: 600_000 }, async () => {
+it('previews what the real run does, and accepts each dump', async () => {
   let number = 0;
   const property = fc.asyncProperty(files, fc.array(applying, { maxLength: 1 }), byHand, applying, async (...given) => {
     const [first, earlier, lines, last] = given;

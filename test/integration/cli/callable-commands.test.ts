@@ -5,19 +5,13 @@ import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { cli, startCli } from '../../kit/fixtures/run-cli.ts';
 
-const members: Member[] = [];
-
 async function member(unary: Behaviour['unary']): Promise<Member> {
   const started = await FakeMember.start(unary === undefined ? {} : { unary });
-  members.push(started);
   vi.stubEnv('ROLLCALL_SERVER', started.address);
   return started;
 }
 
-afterEach(() => {
-  vi.unstubAllEnvs();
-  for (const started of members.splice(0)) started.kill();
-});
+afterEach(() => void vi.unstubAllEnvs());
 
 const header = { revision: 9, member: 'a', clusterId: 'c1' };
 const main = { name: 'main', protocol: 'http', port: 80 };

@@ -145,12 +145,7 @@ describe('the health of a cluster', () => {
 });
 
 describe('rollcall status', () => {
-  const members: FakeMember[] = [];
-
-  afterEach(() => {
-    vi.unstubAllEnvs();
-    for (const started of members.splice(0)) started.kill();
-  });
+  afterEach(() => void vi.unstubAllEnvs());
 
   /** A member that leads; the others are b at `address`, and c, which answers. */
   async function startCluster(address: string, isHeard: boolean, net?: VirtualNetwork): Promise<string> {
@@ -160,7 +155,6 @@ describe('rollcall status', () => {
       const role = memberId === 'a' ? MEMBER_ROLE_LEADER : MEMBER_ROLE_FOLLOWER;
       const behaviour = { unary: () => v1.StatusResponse.encode({ ...of, memberId, role }) };
       const started = net?.member(behaviour) ?? (await FakeMember.start(behaviour));
-      members.push(started);
       others.push(peer(memberId, { clientAddress: started.address }));
     }
     others.push(peer('b', { clientAddress: address, reachable: isHeard }));
@@ -171,7 +165,6 @@ describe('rollcall status', () => {
     const b = await FakeMember.start({
       unary: () => v1.StatusResponse.encode({ ...usual, memberId: 'b', role: MEMBER_ROLE_FOLLOWER }),
     });
-    members.push(b);
     const { exitCode, stdout, stderr } = await cli('status', '--server', await startCluster(b.address, true));
     expect([exitCode, stderr]).toEqual([exitCodes.ok, '']);
     expect(stdout).toBe('The cluster is healthy: a leads, all 3 members answer\n1 service, 30 instances\n');
@@ -204,7 +197,6 @@ describe('rollcall status', () => {
 
   it('reports missing credentials instead of an outage', async () => {
     const member = await FakeMember.start({ unary: () => ({ reason: 'UNAUTHENTICATED' }) });
-    members.push(member);
     const { exitCode, stderr, stdout } = await cli('status', '--server', member.address);
     expect([exitCode, stdout]).toEqual([exitCodes.denied, '']);
     expect(stderr).toContain('name your files with --ca');
@@ -213,7 +205,6 @@ describe('rollcall status', () => {
   it('retries before reporting a slow cluster as down', async () => {
     const status = { ...usual, memberId: 'a', role: MEMBER_ROLE_LEADER, members: [peer('a')] };
     const slow = await FakeMember.start({ unary: (_, __, n) => (n === 0 ? 'hang' : v1.StatusResponse.encode(status)) });
-    members.push(slow);
     expect((await cli('status', '--server', slow.address)).stdout).toMatch(/^The cluster \w+.*: a leads/);
   });
 
@@ -221,7 +212,6 @@ describe('rollcall status', () => {
     const b = await FakeMember.start({
       unary: () => v1.StatusResponse.encode({ ...usual, memberId: 'b', role: MEMBER_ROLE_FOLLOWER }),
     });
-    members.push(b);
     const servers = [await startCluster(b.address, true), await deadAddress()];
     vi.stubEnv('ROLLCALL_SERVER', servers.join(','));
     const { exitCode, stderr, stdout } = await cli('status');

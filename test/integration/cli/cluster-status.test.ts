@@ -11,16 +11,10 @@ const { MEMBER_ROLE_FOLLOWER, MEMBER_ROLE_FORMING, MEMBER_ROLE_LEADER, MEMBER_RO
 const { MEMBER_KIND_VOTER, MEMBER_KIND_LEARNER, MEMBER_KIND_OUTGOING } = v1.MemberKind;
 const clusterId = 'c1';
 
-const members: FakeMember[] = [];
-
-afterEach(() => {
-  vi.unstubAllEnvs();
-  for (const started of members.splice(0)) started.kill();
-});
+afterEach(() => void vi.unstubAllEnvs());
 
 async function member(status: () => Status): Promise<string> {
   const started = await FakeMember.start({ unary: () => v1.StatusResponse.encode({ clusterId, ...status() }) });
-  members.push(started);
   return started.address;
 }
 

@@ -1,35 +1,25 @@
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { JoinRequester } from '../../../src/cli/serve/join-requester.ts';
 import type { FakeResponse, Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
-
-const members: FakeMember[] = [];
-const askers: JoinRequester[] = [];
-
-afterEach(() => {
-  vi.unstubAllEnvs();
-  for (const asker of askers.splice(0)) asker.close();
-  for (const member of members.splice(0)) member.kill();
-});
 
 async function setUp(unary: Behaviour['unary'] & object, { learner = false, callTimeoutMs = 30_000 } = {}) {
   const member = await FakeMember.start({ unary });
-  members.push(member);
   const troubles: string[] = [];
   const servers = [await deadAddress(), member.address];
   const onTrouble = (text: string): void => void troubles.push(text);
   const client = { callTimeoutMs, spread: false };
   const asker = new JoinRequester({ servers, learner, onTrouble, client });
-  askers.push(asker);
+  cleanUp(() => asker.close());
   return { member, asker, troubles };
 }
 
@@ -110,22 +100,18 @@ describe('a join request', () => {
   it('reports once that an address is an HTTP port', async () => {
     paceTime();
     let connections = 0;
-    const http = createServer().on('connection', () => (connections += 1));
-    http.listen(0, '127.0.0.1');
-    await once(http, 'listening');
-    const { port } = http.address() as AddressInfo;
+    const port = await listen(createServer().on('connection', () => (connections += 1)));
     const troubles: string[] = [];
     const onTrouble = (text: string): void => void troubles.push(text);
     const client = { callTimeoutMs: 2_000 };
     const asker = new JoinRequester({ servers: [`127.0.0.1:${port}`], learner: false, onTrouble, client });
-    askers.push(asker);
+    cleanUp(() => asker.close());
     const asked = asker.request('d:7401').catch(() => undefined);
     await until(() => troubles.length > 0, 'it is said');
     const before = connections;
     await until(() => connections > before + 2, 'it goes on');
     asker.close();
     await asked;
-    http.close();
     expect(troubles).toEqual([
       `127.0.0.1:${port}: no connection (this is not a gRPC port, but perhaps the HTTP port of a member; ` +
         'use the port of `listen.client`)',

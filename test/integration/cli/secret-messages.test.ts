@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { readConfigFiles } from '../../../src/agent/config/config-files.ts';
 import { withoutCredentials } from '../../../src/base/text/secret-text.ts';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
@@ -14,7 +14,6 @@ import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cliWith } from '../../kit/fixtures/run-cli.ts';
 
 const scratch = new Scratch();
-afterAll(() => scratch.remove());
 const leak = /Hunter|31337/;
 
 /** The whole error, with its causes. */

@@ -39,10 +39,7 @@ describe('a table', () => {
     vi.stubEnv('ROLLCALL_SERVER', member.address);
   });
 
-  afterEach(() => {
-    vi.unstubAllEnvs();
-    member.kill();
-  });
+  afterEach(() => void vi.unstubAllEnvs());
 
   const recorded = listed.map((each) => ({
     ...each,

@@ -128,10 +128,7 @@ describe('top', () => {
     vi.stubEnv('ROLLCALL_SERVER', member.address);
   });
 
-  afterEach(() => {
-    vi.unstubAllEnvs();
-    member.kill();
-  });
+  afterEach(() => void vi.unstubAllEnvs());
 
   /** Runs it on a terminal of this size. */
   function onScreen(columns: number, rows: number, ...args: readonly string[]) {

@@ -1,8 +1,6 @@
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { status } from '@grpc/grpc-js';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { TracedCall } from '../../../src/cli/registry/traced-call.ts';
 import { IdentityFiles } from '../../../src/client/identity/identity-files.ts';
@@ -11,6 +9,7 @@ import { must } from '../../../src/base/assert.ts';
 import { certificateOf, IdentityDirectory, idOf, nameOf, newRoot } from '../../kit/support/client/identities.ts';
 import { TestRelay } from '../../kit/support/client/ruled-service.ts';
 import { createServer as createHttp2Server } from 'node:http2';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 const root = await newRoot('root');
 
@@ -23,13 +22,7 @@ async function trace(protocol: string, service: string, state: 'valid' | 'expire
       : createServer((_, response) =>
           response.writeHead(403, { 'rollcall-rejected': 'not-listed' }).end('not listed\n'),
         );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  const { port } = await TestRelay.start(
-    (server.address() as AddressInfo).port,
-    await certificateOf(root, 'web'),
-    root,
-  );
+  const { port } = await TestRelay.start(await listen(server), await certificateOf(root, 'web'), root);
   const clock = new SystemClock();
   const { paths } = new IdentityDirectory().write(await certificateOf(root, 'shop', state), root);
   const files = new IdentityFiles({ paths, clock, warn: () => undefined });

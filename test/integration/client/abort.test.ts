@@ -1,17 +1,17 @@
 import { getEventListeners } from 'node:events';
 import { createServer } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 let client: RollcallClient;
 let controller: AbortController;
 beforeEach(async () => {
-  client = new RollcallClient({ servers: await deadAddress() });
+  client = newClient({ servers: await deadAddress() });
   controller = new AbortController();
 });
-afterEach(() => client.close());
 
 describe('an aborted signal', () => {
   it('ends a call at once, with its reason as the cause', async () => {

@@ -1,13 +1,13 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 let client: RollcallClient;
 beforeEach(async () => {
-  client = new RollcallClient({ servers: await deadAddress() });
+  client = newClient({ servers: await deadAddress() });
 });
-afterEach(() => client.close());
 
 const instance = {
   service: 'web',

@@ -1,24 +1,16 @@
-import { afterEach, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { BackupPart } from '../../../src/client/types.ts';
 import { FakeMember, type FakeRejection, statusOf, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
-const members: FakeMember[] = [];
-const clients: RollcallClient[] = [];
-
-afterEach(() => {
-  for (const client of clients.splice(0)) client.close();
-  for (const member of members.splice(0)) member.kill();
-});
+let members: FakeMember[] = [];
 
 async function setUp(...behaviours: readonly ((stream: Stream) => void)[]): Promise<RollcallClient> {
-  const started = await Promise.all(behaviours.map((backup) => FakeMember.start({ backup })));
-  members.push(...started);
-  const servers = started.map(({ address }) => address);
-  const client = new RollcallClient({ servers, spread: false, callTimeoutMs: 60_000 });
-  clients.push(client);
-  return client;
+  members = await Promise.all(behaviours.map((backup) => FakeMember.start({ backup })));
+  const servers = members.map(({ address }) => address);
+  return newClient({ servers, spread: false, callTimeoutMs: 60_000 });
 }
 
 const part = (data: string, expectedBytes = 0): Buffer =>

@@ -1,45 +1,30 @@
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { CacheFiles } from '../../../src/client/cache-files.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 let registry: TestRegistry;
 let directory: string;
 let warnings: string[];
 let clock: ManualClock;
-const clients: RollcallClient[] = [];
+let latest: RollcallClient;
 const settings = { prefix: 'web/', parse: (values: Readonly<Record<string, string>>) => values };
 const parseCount = ({ count }: Readonly<Record<string, string>>): unknown => JSON.parse(count ?? '');
 const files = (): string[] => readdirSync(directory).map((name) => join(directory, name));
 
 function open(options: ClientOptions = {}): RollcallClient {
   const onWarning = (message: string): void => void warnings.push(message);
-  const client = new RollcallClient({
-    servers: registry.address,
-    cacheDirectory: directory,
-    onWarning,
-    clock,
-    ...options,
-  });
-  clients.push(client);
-  return client;
+  return (latest = newClient({ servers: registry.address, cacheDirectory: directory, onWarning, clock, ...options }));
 }
 
 /** Advances the clients' clock until the condition holds. */
@@ -48,7 +33,7 @@ function advanceUntil(holds: () => boolean): Promise<unknown> {
     clock.advance(200);
     return holds();
   };
-  return vi.waitUntil(step, { interval: 10, timeout: 20_000 });
+  return until(step);
 }
 
 async function settled<Result>(promise: Promise<Result>): Promise<Result> {
@@ -60,7 +45,8 @@ async function settled<Result>(promise: Promise<Result>): Promise<Result> {
 
 beforeEach(async () => {
   registry = await startRegistry();
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-cache-'));
+  cleanUp(() => registry.stop());
+  directory = new Scratch().path;
   warnings = [];
   clock = new ManualClock();
   const client = open({ clock: undefined });
@@ -71,12 +57,6 @@ beforeEach(async () => {
   await Promise.all([client.resolver('web').ready(), client.config.view(settings)]);
   client.close();
   await until(() => files().filter((path) => path.endsWith('.json')).length === 2, 'the cache files');
-});
-
-afterEach(async () => {
-  for (const client of clients.splice(0)) client.close();
-  await registry.stop();
-  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 });
 
 it('writes private files without secrets', () => {
@@ -190,7 +170,7 @@ it.each(['its signal', 'its client'])('does not open a view that %s ends during 
   const below = (purpose: string): number => {
     if (purpose !== 'cache-file') return 0;
     if (cause === 'its signal') aborted.abort();
-    else clients.at(-1)?.close();
+    else latest.close();
     return 0;
   };
   const random = Object.assign(new SeededRandom(1), { below });

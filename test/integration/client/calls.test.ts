@@ -1,33 +1,20 @@
 import { constants, createServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import type { ClientError } from '../../../src/client/client-error.ts';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { failureOf } from '../../kit/support/client/failure.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
-const members: FakeMember[] = [];
-const clients: RollcallClient[] = [];
-
-async function member(behaviour: Behaviour): Promise<FakeMember> {
-  const started = await FakeMember.start(behaviour);
-  members.push(started);
-  return started;
-}
+const member = (behaviour: Behaviour): Promise<FakeMember> => FakeMember.start(behaviour);
 
 function client(servers: readonly string[], options: Partial<ClientOptions> = {}): RollcallClient {
-  const made = new RollcallClient({ spread: false, ...options, servers });
-  clients.push(made);
-  return made;
+  return newClient({ spread: false, ...options, servers });
 }
-
-afterEach(() => {
-  for (const made of clients.splice(0)) made.close();
-  for (const started of members.splice(0)) started.kill();
-});
 
 const header = { revision: 7, member: 'a', clusterId: 'c1' };
 const registered = v1.RegisterResponse.encode({ header, incarnation: 7, leaseId: 3, ttlMs: 10_000 });
@@ -112,12 +99,9 @@ describe('client calls', () => {
       stream.on('error', () => undefined);
       stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     });
-    await new Promise<void>((resolve) => full.listen(0, '127.0.0.1', resolve));
     const b = await member({ unary: () => discovered });
-    const c = client([`127.0.0.1:${(full.address() as AddressInfo).port}`, b.address]);
+    const c = client([`127.0.0.1:${await listen(full)}`, b.address]);
     expect((await c.discover({ service: 'web' })).known).toBe(true);
-    c.close();
-    full.close();
   });
 
   it.each(['NOT_SERVING', 'MEMBER_FENCED'] as const)(
@@ -202,8 +186,7 @@ describe('client calls', () => {
     const fast = await failureOf(client([address], { failFast: true }).discover({ service: 'web' }));
     expect(fast).toMatchObject({ code: 'UNAVAILABLE', reason: 'UNREACHABLE', address });
     const patient = client([address]).discover({ service: 'web' });
-    const late = await FakeMember.start({ unary: () => discovered }, Number(address.split(':')[1]));
-    members.push(late);
+    await FakeMember.start({ unary: () => discovered }, Number(address.split(':')[1]));
     expect((await patient).known).toBe(true);
   });
 

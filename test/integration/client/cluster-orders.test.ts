@@ -1,22 +1,12 @@
-import { afterEach, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { describe, expect, it } from 'vitest';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { FakeResponse, Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-
-const members: FakeMember[] = [];
-const clients: RollcallClient[] = [];
-
-afterEach(() => {
-  for (const client of clients.splice(0)) client.close();
-  for (const member of members.splice(0)) member.kill();
-});
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 async function setUp(unary: Behaviour['unary'] & object) {
   const member = await FakeMember.start({ unary });
-  members.push(member);
-  const client = new RollcallClient({ servers: member.address, spread: false, callTimeoutMs: 30_000 });
-  clients.push(client);
+  const client = newClient({ servers: member.address, spread: false, callTimeoutMs: 30_000 });
   return { member, cluster: client.cluster };
 }
 
@@ -110,8 +100,7 @@ describe('cluster operations', () => {
   it('find a reachable member, and report its rejection with the facts', async () => {
     const rejection = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'not-caught-up' } } as const;
     const { member } = await setUp(() => rejection);
-    const client = new RollcallClient({ servers: [await deadAddress(), member.address], spread: false });
-    clients.push(client);
+    const client = newClient({ servers: [await deadAddress(), member.address], spread: false });
     const error = await failureOf(client.cluster.promoteMember({ memberId: 'b' }));
     expect([error.reason, error.facts, error.mayHaveApplied]).toEqual([rejection.reason, rejection.facts, false]);
   });

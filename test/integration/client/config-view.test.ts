@@ -1,23 +1,12 @@
 import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { transform } from 'esbuild';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { expect, it, vi } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 
-let registry: TestRegistry;
-let client: RollcallClient;
-
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address });
-});
-
-afterAll(async () => {
-  client.close();
-  await registry.stop();
-});
+const cluster = await startCluster();
+const client = cluster.client();
 
 interface Settings {
   readonly retries: number;
@@ -171,8 +160,7 @@ it.each([
 
 it('warns of an invalid value without onFailed, and does not quote it', async () => {
   const warnings: string[] = [];
-  const own = new RollcallClient({ servers: registry.address, onWarning: (message) => warnings.push(message) });
-  onTestFinished(() => own.close());
+  const own = cluster.client({ onWarning: (message) => warnings.push(message) });
   await own.config.view({ prefix: 'invalid/', parse });
   await own.config.put('invalid/retries', 'many');
   await until(() => warnings.length > 0, 'the warning');

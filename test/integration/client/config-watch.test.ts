@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 it('yields an empty snapshot only once across reconnects', async () => {
   // Each stream sends one response and ends.
@@ -12,14 +12,8 @@ it('yields an empty snapshot only once across reconnects', async () => {
       return v1.WatchConfigResponse.encode({ kind, header, toRevision: entries.length, entries });
     },
   });
-  const client = new RollcallClient({ servers: member.address });
-  try {
-    const watch = client.config.watch();
-    expect((await watch.next()).value).toMatchObject({ revision: 0, changed: [] });
-    expect((await watch.next()).value).toMatchObject({ revision: 1, changed: [{ key: 'a' }] });
-    expect(member.seen).toHaveLength(3);
-  } finally {
-    client.close();
-    member.kill();
-  }
+  const watch = newClient({ servers: member.address }).config.watch();
+  expect((await watch.next()).value).toMatchObject({ revision: 0, changed: [] });
+  expect((await watch.next()).value).toMatchObject({ revision: 1, changed: [{ key: 'a' }] });
+  expect(member.seen).toHaveLength(3);
 });

@@ -1,5 +1,4 @@
-import { afterEach, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it } from 'vitest';
 import {
   type FollowedService,
   FollowedServices,
@@ -10,22 +9,11 @@ import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
-
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  for (const close of closing.splice(0).reverse()) close();
-});
-
-function clientOf(servers: string): RollcallClient {
-  const client = new RollcallClient({ servers });
-  closing.push(() => client.close());
-  return client;
-}
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 it('reports an unreachable registry after the timeout', async () => {
   const clock = new ManualClock();
-  const client = clientOf(await deadAddress());
+  const client = newClient({ servers: await deadAddress() });
   const service = new FollowedServices(client, {}, clock).get({ namespace: '', service: 'greeter' });
   const heard: ServiceUpdate[] = [];
   service.follow((news) => heard.push(news));
@@ -40,8 +28,7 @@ it('reports an unreachable registry after the timeout', async () => {
 
 it('notifies channels only of changes that affect connections', async () => {
   const registry = await RegistryDouble.start();
-  closing.push(() => registry.kill());
-  const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());
+  const services = new FollowedServices(newClient({ servers: registry.address }), {}, new ManualClock());
   const service = services.get({ namespace: '', service: 'greeter' });
   const heard: ServiceUpdate[] = [];
   service.follow((news) => heard.push(news));
@@ -56,8 +43,7 @@ it('notifies channels only of changes that affect connections', async () => {
 
 it('caches services without a channel, up to a limit', async () => {
   const registry = await RegistryDouble.start();
-  closing.push(() => registry.kill());
-  const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());
+  const services = new FollowedServices(newClient({ servers: registry.address }), {}, new ManualClock());
   const get = (i: number): FollowedService => services.get({ namespace: '', service: `greeter-${i}` });
   const first = get(0);
   first.follow(() => undefined);

@@ -1,5 +1,7 @@
 import * as grpc from '@grpc/grpc-js';
 import { reportLoad, type ServerLoad } from '../../../src/client/grpc.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
 
 const same = (bytes: Buffer): Buffer => bytes;
 const plain = { requestSerialize: same, requestDeserialize: same, responseSerialize: same, responseDeserialize: same };
@@ -24,10 +26,7 @@ export class Greeter {
 
   static async start(id: string, manners: Manners = {}): Promise<Greeter> {
     const greeter = new Greeter(id, manners);
-    const credentials = grpc.ServerCredentials.createInsecure();
-    greeter.port = await new Promise((resolve, reject) => {
-      greeter.#server.bindAsync('127.0.0.1:0', credentials, (error, port) => (error ? reject(error) : resolve(port)));
-    });
+    greeter.port = await serveGrpc(greeter.#server);
     return greeter;
   }
 
@@ -63,6 +62,7 @@ export class Greeter {
 export class GreeterClient extends grpc.Client {
   constructor(target: string, options: grpc.ClientOptions = {}) {
     super(target, grpc.credentials.createInsecure(), options);
+    cleanUp(() => this.close());
   }
 
   /** The id of the server. Rejects with the ServiceError. */

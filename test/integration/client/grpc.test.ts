@@ -2,20 +2,17 @@ import { setImmediate as pause } from 'node:timers/promises';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { register, type RegisterOptions } from '../../../src/client/grpc.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 import { Greeter, GreeterClient, type Manners } from './greeters.ts';
 
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  vi.unstubAllEnvs();
-  for (const close of closing.splice(0).reverse()) close();
-});
+afterEach(() => void vi.unstubAllEnvs());
 
 /** For tests that count turns, which a pause of the machine would change. */
 const inTurn = { passOverSlow: false };
@@ -23,18 +20,12 @@ const inTurn = { passOverSlow: false };
 /** A registry, with `rollcall:` targets that use it. */
 async function registered(options: RegisterOptions = {}, own: ClientOptions = {}): Promise<RegistryDouble> {
   const registry = await RegistryDouble.start();
-  const client = new RollcallClient({ servers: registry.address, ...own });
-  closing.push(
-    () => registry.kill(),
-    () => client.close(),
-  );
-  register(grpc, client, options);
+  register(grpc, newClient({ servers: registry.address, ...own }), options);
   return registry;
 }
 
 async function greeter(registry: RegistryDouble, id: string, manners: Manners = {}): Promise<Greeter> {
   const started = await Greeter.start(id, manners);
-  closing.push(() => started.kill());
   announce(registry, started);
   return started;
 }
@@ -44,9 +35,7 @@ function announce(registry: RegistryDouble, { id, port }: Greeter): void {
 }
 
 function greeterClient(options: grpc.ClientOptions = {}, target: string = 'rollcall:///greeter'): GreeterClient {
-  const client = new GreeterClient(target, options);
-  closing.push(() => client.close());
-  return client;
+  return new GreeterClient(target, options);
 }
 
 /** Makes `count` calls and counts the responses per server. */
@@ -211,10 +200,10 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     const registry = await registered(options, inTurn);
     const [a] = (await Promise.all(['a', 'b'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
     const client = greeterClient();
-    await expect.poll(() => responses(client, 2), { timeout: 20_000 }).toEqual({ a: 1, b: 1 });
+    await expect.poll(() => responses(client, 2)).toEqual({ a: 1, b: 1 });
     // The avoidance must not end on a slow machine.
     const clock = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockReturnValue(new SystemClock().monotonicMs());
-    closing.push(() => clock.mockRestore());
+    cleanUp(() => clock.mockRestore());
     a.manners = { fail: grpc.status.DEADLINE_EXCEEDED };
     await responses(client, 10);
     expect(await responses(client, 10)).toEqual({ b: 10 });
@@ -232,9 +221,9 @@ it.each<[RegisterOptions, ClientOptions, number]>([
   // Only calls to the slow server take time.
   const startMs = new SystemClock().monotonicMs();
   const clock = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockImplementation(() => startMs + 100 * slow.calls);
-  closing.push(() => clock.mockRestore());
+  cleanUp(() => clock.mockRestore());
   const client = greeterClient();
-  await expect.poll(() => responses(client, 20), { timeout: 20_000 }).toSatisfy((all) => Object.keys(all).length === 2);
+  await expect.poll(() => responses(client, 20)).toSatisfy((all) => Object.keys(all).length === 2);
   await responses(client, 20);
   expect(await responses(client, 220)).toEqual({ slow: share, fast: 220 - share });
 });
@@ -279,8 +268,7 @@ it('sends calls with the same keyFrom metadata to the same instance', async () =
 
 describe('register', () => {
   it('accepts only tested grpc-js versions', async () => {
-    const client = new RollcallClient({ servers: await deadAddress() });
-    closing.push(() => client.close());
+    const client = newClient({ servers: await deadAddress() });
     const { experimental } = grpc;
     const { LeafLoadBalancer: _, ...older } = experimental;
     class Newer extends experimental.LeafLoadBalancer {}

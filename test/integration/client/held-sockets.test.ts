@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { HeldSockets, heldTarget } from '../../../src/client/connection/held-sockets.ts';
 import { Client, credentials } from '@grpc/grpc-js';
-import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 it('gives each socket its own signal, aborted when the channel closes', () => {
   const sockets = new HeldSockets();
@@ -15,9 +15,8 @@ it('gives each socket its own signal, aborted when the channel closes', () => {
 });
 
 it('closes the sockets that grpc-js opens', async () => {
-  const port = await closedPort();
-  const server = createServer().listen(port, '127.0.0.1');
-  await once(server, 'listening');
+  const server = createServer();
+  const port = await listen(server);
   const sockets = new HeldSockets();
   const { target, options } = heldTarget(`127.0.0.1:${port}`, sockets);
   const client = new Client(target, credentials.createInsecure(), options);
@@ -27,5 +26,4 @@ it('closes the sockets that grpc-js opens', async () => {
   sockets.close();
   await expect(ended).resolves.toBeDefined();
   client.close();
-  server.close();
 });

@@ -1,35 +1,31 @@
-import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { Agent } from 'undici';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { register } from '../../../src/client/grpc.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { identityPollMs } from '../../../src/client/identity/identity-files.ts';
+import { VirtualClock } from '../../kit/cluster/virtual-clock.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 import { certificateOf, IdentityDirectory, idOf, nameOf, newRoot } from '../../kit/support/client/identities.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 import { RuleMember, TestRelay } from '../../kit/support/client/ruled-service.ts';
 import { Greeter, GreeterClient } from './greeters.ts';
 
 const [root, foreign] = [await newRoot('root'), await newRoot('foreign')];
 const [web, shop] = [await certificateOf(root, 'web'), await certificateOf(root, 'shop')];
-const slowly = { timeout: 20_000 };
+const clock = new VirtualClock();
+cleanUp(() => clock.stop());
 
 async function program(protocol: string): Promise<number> {
-  if (protocol === 'grpc') {
-    const greeter = await Greeter.start('hello');
-    onTestFinished(() => greeter.kill());
-    return greeter.port;
-  }
-  const server = createServer(({ headers: { to }, url }, response) => {
+  if (protocol === 'grpc') return (await Greeter.start('hello')).port;
+  return serveHttp(({ headers: { to }, url }, response) => {
     if (url === '/moved') response.writeHead(307, { location: String(to) });
     response.end('hello');
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
 }
 
 async function scene(protocol: string, presented = web) {
@@ -39,15 +35,13 @@ async function scene(protocol: string, presented = web) {
   const store = new IdentityDirectory().write(shop, root);
   const identity = { identity: store.paths.certificate, identityRoots: store.paths.roots };
   const caller = (options: ClientOptions = identity) => {
-    const client = new RollcallClient({ servers: member.address, onWarning: () => undefined, ...options });
-    onTestFinished(() => client.close());
+    const client = newClient({ servers: member.address, clock, onWarning: () => undefined, ...options });
     const channels = new Map<string, GreeterClient>();
     const send = async (service: string): Promise<string> => {
       if (protocol === 'http') return (await client.fetch(service, '/', { method: 'POST' })).text();
       if (!channels.has(service)) {
         register(grpc, client);
         channels.set(service, new GreeterClient(`rollcall:///${service}`));
-        onTestFinished(() => channels.get(service)?.close());
       }
       return (await channels.get(service)?.hello()) ?? '';
     };
@@ -76,7 +70,7 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
     const { call } = caller();
     expect(await call()).toMatch(problem);
     await member.set({ ports: [relay.port, (await TestRelay.start(port, web, root)).port] });
-    await expect.poll(call, slowly).toBe('hello');
+    await expect.poll(call).toBe('hello');
     expect([await call(), await call(), relay.senders.size]).toEqual(['hello', 'hello', 0]);
   });
 
@@ -110,22 +104,25 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
       while (!over.signal.aborted) results.add(await call());
     });
     const onlyFrom = (sender: string) =>
-      vi.waitUntil(() => {
-        const senders = [...relay.senders];
+      until(async () => {
         relay.senders.clear();
-        return senders.join() === sender;
-      }, slowly);
+        await sleep(50);
+        return [...relay.senders].join() === sender;
+      });
     for (const mode of ['report', 'enforce', 'open', 'enforce'] as const) {
       await member.set({ mode });
       await onlyFrom(mode === 'open' ? 'plaintext' : idOf('shop'));
     }
     store.write(await certificateOf(root, 'renewed'), root);
+    await clock.advance(identityPollMs);
     await onlyFrom(idOf('renewed'));
     over.abort();
     await Promise.all(lanes);
     expect([...results]).toEqual(['hello']);
     store.write(shop, foreign);
-    await expect.poll(call, slowly).toMatch(/trusted root|unable to get local issuer|self.signed/);
+    await clock.advanceUntil(async () =>
+      expect(await call()).toMatch(/trusted root|unable to get local issuer|self.signed/),
+    );
   });
 
   it('keeps the rule in another cluster, and after a restart', async () => {
@@ -139,7 +136,7 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
     client.close();
     expect(await caller({ cacheDirectory }).call()).toContain('accepts only callers');
     member.kill();
-    expect(await caller({ cacheDirectory }).call()).toContain('accepts only callers');
+    expect(await clock.advanceDuring(caller({ cacheDirectory }).call())).toContain('accepts only callers');
   });
 });
 

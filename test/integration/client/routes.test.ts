@@ -1,28 +1,19 @@
 // Tests routing in the client library and the CLI against a real member.
 import { createServer as createTcpServer } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it, onTestFinished } from 'vitest';
 import { standbyConnectionsMax } from '../../../src/client/grpc-js/standby.ts';
 import { register } from '../../../src/client/grpc.ts';
 import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 import { Greeter, GreeterClient } from './greeters.ts';
 
-let registry: TestRegistry;
-let client: RollcallClient;
-
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: [registry.address] });
-});
-afterAll(async () => {
-  client.close();
-  await registry.stop();
-});
+const cluster = await startCluster();
+const client = cluster.client();
 
 async function add(service: string, instances: readonly (Partial<InstanceInput> & { port?: number })[]): Promise<void> {
   for (const [i, { port = i + 1, ...own }] of instances.entries()) {
@@ -37,7 +28,7 @@ async function route(service: string, percent: number | null): Promise<void> {
     route: percent === null ? null : { shares: [{ version: 'v2', percent }] },
   });
   const behind = async () => (await client.listWatchers(service, { behindRevision: header.revision })).watchers;
-  await vi.waitFor(async () => expect(await behind()).toEqual([]), 20_000);
+  await eventually(async () => expect(await behind()).toEqual([]));
 }
 
 async function resolverOf(service: string, options: ResolverOptions): Promise<ServiceResolver> {
@@ -106,20 +97,14 @@ it('rollcall:/// applies a new route without losing calls', async () => {
     greeters.map(({ id, port }) => ({ port, version: id })),
   );
   // A pause of the machine must not change the equal shares.
-  const inTurn = new RollcallClient({ servers: registry.address, passOverSlow: false });
-  register(grpc, inTurn);
+  register(grpc, cluster.client({ passOverSlow: false }));
   const caller = new GreeterClient('rollcall:///greeter', {});
-  onTestFinished(() => {
-    inTurn.close();
-    caller.close();
-    for (const greeter of greeters) greeter.kill();
-  });
   const expectShare = (count: number) =>
-    vi.waitFor(async () => {
+    eventually(async () => {
       const responses = [];
       for (let i = 0; i < 100; i++) responses.push({ version: await caller.hello().catch(() => String(failed++)) });
       expect(Math.abs(canaries(responses) - count)).toBeLessThan(3);
-    }, 30_000);
+    });
   let failed = 0;
   await expectShare(50);
   await Promise.all([route('greeter', 10), expectShare(10)]);
@@ -133,15 +118,9 @@ it("rollcall:/// prefers the client's zone", async () => {
     'zoned',
     greeters.map(({ id, port }) => ({ port, zone: id })),
   );
-  const zoned = new RollcallClient({ servers: registry.address, zone: 'a' });
-  register(grpc, zoned);
+  register(grpc, cluster.client({ zone: 'a' }));
   const caller = new GreeterClient('rollcall:///zoned', {});
-  onTestFinished(() => {
-    caller.close();
-    zoned.close();
-    for (const greeter of greeters) greeter.kill();
-  });
-  await vi.waitFor(async () => expect(await caller.hello()).toBe('a'), 20_000);
+  await eventually(async () => expect(await caller.hello()).toBe('a'));
   for (let i = 0; i < 50; i++) expect(await caller.hello()).toBe('a');
 });
 
@@ -150,24 +129,16 @@ it('rollcall:/// fails over from a silent zone, to a limited number of standby i
     Array.from({ length: standbyConnectionsMax + 8 }, (_, i) => Greeter.start(`b${i}`)),
   );
   const silent = createTcpServer((socket) => socket.on('error', () => undefined).resume());
-  await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-  const near = { port: (silent.address() as { port: number }).port, zone: 'a' };
+  const near = { port: await listen(silent), zone: 'a' };
   await add('standby', [near, ...greeters.map(({ port }) => ({ port, zone: 'b' }))]);
-  const zoned = new RollcallClient({ servers: registry.address, zone: 'a' });
-  register(grpc, zoned);
+  register(grpc, cluster.client({ zone: 'a' }));
   const caller = new GreeterClient('rollcall:///standby', {});
-  onTestFinished(() => {
-    caller.close();
-    zoned.close();
-    silent.close();
-    for (const greeter of greeters) greeter.kill();
-  });
   const called = new Set<string>();
   for (let i = 0; i < 100 || called.size < standbyConnectionsMax; i++) called.add(await caller.hello());
   expect(called.size).toBe(standbyConnectionsMax);
 });
 
-const run = (...args: readonly string[]) => cli(...args, '--server', registry.address);
+const run = (...args: readonly string[]) => cluster.cli(args);
 
 it("rollcall route shows each version's share, and watchers that may ignore routes", async () => {
   await add('shop', [v1, { version: 'v2' }]);
@@ -182,7 +153,7 @@ it("rollcall route shows each version's share, and watchers that may ignore rout
   expect(stdout).toMatch(/v2 +10% +20% +1 of 1\nv3 +50% +0% +0 of 0\nv1 +the rest +80% +1 of 1\n$/);
   expect(stderr).toContain('v3 has no callable instance');
   expect(stderr).toContain('1 watcher may ignore the route');
-  await vi.waitFor(async () => expect((await run('status')).stdout).toContain('the route of shop is overdue'), 20_000);
+  await eventually(async () => expect((await run('status')).stdout).toContain('the route of shop is overdue'));
   expect((await run('explain', 'shop')).stdout).toContain('the route gives its version 10%');
   expect((await run('route', 'shop', '--remove')).stdout).toContain('removed the route of shop');
   expect((await run('route', 'shop', '--history')).stdout).toMatch(/shop +removed +by anonymous.*\nshop +v2=10 v3=50 /);

@@ -1,28 +1,17 @@
-import { once } from 'node:events';
-import { createServer, type RequestListener, type Server } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { Agent } from 'undici';
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createCa, issue } from '../../../src/server/certificate-authority.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
-import { startRegistry } from '../../../src/testkit/index.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
-const servers: Server[] = [];
-
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close().closeAllConnections();
-});
-
-async function serve(listener: RequestListener, tls?: { cert: string; key: string }): Promise<number> {
-  const server = (tls ? createTlsServer(tls, listener) : createServer(listener)).listen(0, '127.0.0.1');
-  servers.push(server);
-  await once(server, 'listening');
-  return (server.address() as AddressInfo).port;
+function serve(listener: RequestListener, tls?: { cert: string; key: string }): Promise<number> {
+  return listen(tls ? createTlsServer(tls, listener) : createServer(listener));
 }
 
 function serviceAt(...ports: readonly number[]): { readonly fetch: ServiceFetch; readonly failed: readonly string[] } {
@@ -92,12 +81,7 @@ describe('an HTTP request to a service', () => {
   });
 
   it("goes to the client's namespace, unless it names another", async () => {
-    const registry = await startRegistry();
-    const client = new RollcallClient({ servers: registry.address, namespace: 'staging' });
-    onTestFinished(() => {
-      client.close();
-      return registry.stop();
-    });
+    const client = (await startCluster()).client({ namespace: 'staging' });
     for (const namespace of ['default', 'staging']) {
       const endpoints = [{ address: '127.0.0.1', port: await serve((_, response) => response.end(namespace)) }];
       await client.register({ instance: { namespace, service: 'web', endpoints }, lifetime: { persistent: true } });

@@ -1,27 +1,16 @@
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
-import {
-  clients,
-  delta,
-  endAll,
-  gone,
-  K,
-  member,
-  type Response,
-  snapshot,
-} from '../../kit/support/client/watch-harness.ts';
+import { delta, gone, K, member, type Response, snapshot } from '../../kit/support/client/watch-harness.ts';
 import { v1 } from '../../kit/doubles/fake-member.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 type Spec = rollcall.v1.InstanceSpec.$Properties;
 const E = v1.WatchEventKind;
-
-afterEach(endAll);
 
 interface Resolving {
   readonly web: ServiceResolver;
@@ -36,8 +25,7 @@ async function resolving(options: ResolverOptions = {}): Promise<Resolving> {
   const sends: ((response: Response) => void)[] = [];
   const started = await member((_, send) => sends.push(send));
   const clock = new ManualClock();
-  const client = new RollcallClient({ servers: started.address, clock });
-  clients.push(client);
+  const client = newClient({ servers: started.address, clock });
   const web = client.resolver('web', options);
   await until(() => sends.length > 0, 'the watch');
   return {
@@ -188,8 +176,7 @@ describe('a resolver at a member without Follow', () => {
   });
 
   it('rejects invalid options', async () => {
-    const client = new RollcallClient({ servers: '127.0.0.1:1' });
-    clients.push(client);
+    const client = newClient({ servers: '127.0.0.1:1' });
     const refused = (options: object): unknown => {
       try {
         return client.resolver('web', options);

@@ -1,33 +1,21 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { connect, createServer, type Socket } from 'node:net';
+import { expect, it } from 'vitest';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 const count = 5_000;
-let registry: TestRegistry;
-
-beforeAll(async () => {
-  registry = await startRegistry();
-  const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 45_000 });
-  const metadata = { note: 'x'.repeat(500) };
-  for (let first = 1; first <= count; first += 500) {
-    const instances = Array.from({ length: 500 }, (_, i) => {
-      return {
-        service: 'big',
-        id: `big-${first + i}`,
-        metadata,
-        endpoints: [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: first + i }],
-      };
-    });
-    await client.batchRegister({ instances, lifetime: { persistent: true } });
-  }
-  client.close();
-});
-
-afterAll(() => registry.stop());
+const cluster = await startCluster();
+const metadata = { note: 'x'.repeat(500) };
+for (let first = 1; first <= count; first += 500) {
+  const instances = Array.from({ length: 500 }, (_, i) => {
+    const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: first + i }];
+    return { service: 'big', id: `big-${first + i}`, metadata, endpoints };
+  });
+  await cluster.client().batchRegister({ instances, lifetime: { persistent: true } });
+}
 
 /** A client behind a link that delivers up to `bytesMax` in each direction every 40 ms, and then calls `onStep`. */
 async function distantClient(options: ClientOptions, bytesMax: number, onStep: (bytes: number) => void) {
@@ -47,17 +35,11 @@ async function distantClient(options: ClientOptions, bytesMax: number, onStep: (
     });
   };
   const server = createServer((near) => {
-    const far = connect(Number(registry.address.split(':')[1]), '127.0.0.1');
+    const far = connect(cluster.member().client, '127.0.0.1');
     relay(near, far);
     relay(far, near);
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const client = new RollcallClient({ servers: `127.0.0.1:${(server.address() as AddressInfo).port}`, ...options });
-  onTestFinished(() => {
-    client.close();
-    server.close();
   });
-  return client;
+  return newClient({ servers: `127.0.0.1:${await listen(server)}`, ...options });
 }
 
 it('receives a large service without waiting a round trip for every 64 KiB', async () => {

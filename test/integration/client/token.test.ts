@@ -1,15 +1,16 @@
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { checkTokenIsSafe } from '../../../src/client/connection/client-token.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { type BareStatus, FakeMember, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 const old = `rct_${'o'.repeat(43)}`;
 const fresh = 'eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJ3ZWIifQ.c2lnbmF0dXJl';
@@ -25,10 +26,9 @@ let accepted: string[];
 let rejection: BareStatus;
 /** Called before the member authenticates a caller. */
 let onCaller: () => void;
-const clients: RollcallClient[] = [];
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'rollcall-token-'));
+  folder = new Scratch().path;
   tokenFile = join(folder, 'token');
   writeFileSync(tokenFile, `${old}\n`);
   sent = [];
@@ -54,21 +54,13 @@ beforeEach(async () => {
   });
 });
 
-afterEach(() => {
-  for (const client of clients.splice(0)) client.close();
-  member.kill();
-  rmSync(folder, { recursive: true, force: true });
-});
-
 function openSession(stream: Stream): void {
   const opened = { header, sessionId: 3, ttlMs: 10_000 };
   stream.once('data', () => stream.write(Buffer.from(v1.SessionResponse.encode({ opened }).finish())));
 }
 
 function clientWith(options: ClientOptions): RollcallClient {
-  const client = new RollcallClient({ servers: member.address, ...options });
-  clients.push(client);
-  return client;
+  return newClient({ servers: member.address, ...options });
 }
 
 function failureOf(options: ClientOptions): unknown {

@@ -1,25 +1,16 @@
-import { afterEach, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { describe, expect, it } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { HealthCheck, Instance } from '../../../src/client/types.ts';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-
-const members: FakeMember[] = [];
-const clients: RollcallClient[] = [];
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 async function clientOf(unary: Behaviour['unary']): Promise<{ client: RollcallClient; member: FakeMember }> {
   const member = await FakeMember.start(unary === undefined ? {} : { unary });
-  members.push(member);
-  const client = new RollcallClient({ servers: member.address });
-  clients.push(client);
+  const client = newClient({ servers: member.address });
   return { client, member };
 }
-
-afterEach(() => {
-  for (const client of clients.splice(0)) client.close();
-  for (const member of members.splice(0)) member.kill();
-});
 
 const header = { revision: 7, member: 'a', clusterId: 'c1' };
 const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];

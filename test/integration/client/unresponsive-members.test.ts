@@ -2,17 +2,21 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
+import { VirtualClock } from '../../kit/cluster/virtual-clock.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
-import { endAll, member, snapshot, steps, take } from '../../kit/support/client/watch-harness.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
+import { member, snapshot, steps, take } from '../../kit/support/client/watch-harness.ts';
 
 const ports: QuietPort[] = [];
-const clients: RollcallClient[] = [];
+const clock = new VirtualClock();
+cleanUp(() => clock.stop());
 /** Only sockets to this test's port; other test files share the process. */
 let sockets: Socket[] = [];
 const onSocket = (message: unknown): void => {
@@ -26,12 +30,7 @@ beforeEach(() => {
   sockets = [];
   subscribe('net.client.socket', onSocket);
 });
-afterEach(async () => {
-  unsubscribe('net.client.socket', onSocket);
-  for (const client of clients.splice(0)) client.close();
-  endAll();
-  await Promise.all(ports.splice(0).map((port) => port.stop()));
-});
+afterEach(() => void unsubscribe('net.client.socket', onSocket));
 
 async function quiet(kind: 'mute' | 'off'): Promise<string> {
   const port = await QuietPort[kind]();
@@ -40,9 +39,7 @@ async function quiet(kind: 'mute' | 'off'): Promise<string> {
 }
 
 function client(servers: readonly string[], options: Partial<ClientOptions> = {}): RollcallClient {
-  const made = new RollcallClient({ spread: false, ...options, servers });
-  clients.push(made);
-  return made;
+  return newClient({ spread: false, ...options, servers });
 }
 
 describe.each(['mute', 'off'] as const)('close() of a client whose member is %s', (kind) => {
@@ -60,8 +57,7 @@ describe.each(['mute', 'off'] as const)('close() of a client whose member is %s'
     made.close();
     await used;
     const open = (): number => sockets.filter(({ destroyed }) => !destroyed).length;
-    await until(() => open() === 0, 'all sockets are closed');
-    expect(open()).toBe(0);
+    await expect.poll(open).toBe(0);
   });
 });
 
@@ -82,7 +78,7 @@ describe('a client whose member restarts', () => {
     for (let returns = 0; returns < 2; returns++) {
       for (let i = 0; i < 4; i++) {
         await expect(made.status()).rejects.toBeInstanceOf(ClientError);
-        await new Promise((resolve) => setTimeout(resolve, clientLimits.reconnectMsMin));
+        await sleep(clientLimits.reconnectMsMin);
       }
       const back = await FakeMember.start({ unary: () => v1.StatusResponse.encode({}) }, port);
       await expect(made.status().finally(() => back.kill())).resolves.toBeDefined();
@@ -94,7 +90,7 @@ describe('a watch whose first member is unresponsive', () => {
   it.each(['mute', 'off'] as const)('starts on the next member: %s', async (kind) => {
     const address = await quiet(kind);
     const good = await member((_, send) => send(snapshot(5, '1')));
-    const watch = client([address, good.address]).watch();
-    expect(steps(await take(watch, 1))).toEqual(['snapshot 0-5']);
+    const watch = client([address, good.address], { clock }).watch();
+    expect(steps(await clock.advanceDuring(take(watch, 1)))).toEqual(['snapshot 0-5']);
   });
 });

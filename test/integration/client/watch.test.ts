@@ -1,26 +1,22 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { WatchBatch } from '../../../src/client/types.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { v1 } from '../../kit/doubles/fake-member.ts';
+import { type FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import type { Create, Response } from '../../kit/support/client/watch-harness.ts';
 import {
   client,
   delta,
-  endAll,
   gone,
   held,
   K,
   member,
-  members,
   put,
   snapshot,
   steps,
   take,
 } from '../../kit/support/client/watch-harness.ts';
-
-afterEach(endAll);
 
 describe('a watch', () => {
   it('yields the snapshot and each change, and keeps the set as of the last delivered batch', async () => {
@@ -161,10 +157,9 @@ describe('a watch', () => {
   });
 
   it('reports a stream rejection only to watches that have no batch yet', async () => {
-    const a = await member((create, send, stream) => {
+    const a: FakeMember = await member((create, send) => {
       if (create.service !== 'bad') send(snapshot(5, '1'));
-      else members[0]?.endStreams({ reason: 'INVALID_FIELD', field: 'create.service' });
-      void stream;
+      else a.endStreams({ reason: 'INVALID_FIELD', field: 'create.service' });
     });
     const c = client(a.address);
     const good = c.watch({ service: 'good', progressIntervalMs: 100 });
@@ -334,10 +329,10 @@ describe('a watch', () => {
   });
 
   it("validates filters locally, and reports a member's rejection to the affected watch", async () => {
-    const a = await member((create, send) => {
+    const a: FakeMember = await member((create, send) => {
       if (create.filter === undefined || create.filter === null) {
         if (create.service === 'good') send(snapshot(5, '1'));
-      } else members[0]?.endStreams({ reason: 'INVALID_FIELD', field: 'create.filter.version_range' });
+      } else a.endStreams({ reason: 'INVALID_FIELD', field: 'create.filter.version_range' });
     });
     const c = client(a.address);
     expect(() => c.watch({ filter: { tags: Array.from({ length: 17 }, String) } })).toThrow(/filter.tags.length/);

@@ -1,27 +1,19 @@
 import fc from 'fast-check';
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { applyBatch } from '../../../src/client/watch/batch-queue.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance, SetChange, WatchBatch, WatchedSetOptions, WatchEvent } from '../../../src/client/types.ts';
 import type { WatchedSet } from '../../../src/client/watch/watched-set.ts';
 import { applyToSet } from '../../../src/client/watch/watched-set.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 
 const K = v1.WatchBatchKind;
 const E = v1.WatchEventKind;
 type Response = rollcall.v1.WatchResponse.$Properties;
-
-const members: FakeMember[] = [];
-const clients: RollcallClient[] = [];
-
-afterEach(() => {
-  for (const made of clients.splice(0)) made.close();
-  for (const started of members.splice(0)) started.kill();
-});
 
 interface Watching {
   readonly set: WatchedSet;
@@ -41,10 +33,8 @@ async function watching(options: WatchedSetOptions = {}): Promise<Watching> {
       });
     },
   });
-  members.push(a);
   const clock = new ManualClock();
-  const client = new RollcallClient({ servers: a.address, clock });
-  clients.push(client);
+  const client = newClient({ servers: a.address, clock });
   const changes: SetChange[][] = [];
   const set = client.watchSet({ ...options, onChange: (change) => changes.push([...change]) });
   await until(() => send !== undefined, 'the watch');

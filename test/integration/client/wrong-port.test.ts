@@ -1,17 +1,19 @@
 // Clients that connect to a member's non-client ports.
-import { createServer } from 'node:http';
-import { type AddressInfo, createServer as createTcpServer } from 'node:net';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createServer as createTcpServer } from 'node:net';
+import { Server } from '@grpc/grpc-js';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { createCa } from '../../../src/server/certificate-authority.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
+import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
 
-const ends: (() => unknown)[] = [];
 const header = { revision: 7, member: 'a' };
 let good: FakeMember;
 beforeEach(async () => {
@@ -29,45 +31,28 @@ beforeEach(async () => {
       stream.once('data', () => stream.write(Buffer.from(v1.SessionResponse.encode({ opened }).finish())));
     },
   });
-  ends.push(() => good.kill());
-});
-afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
 });
 
 /** Where members listen for each other. */
 async function peerPort(): Promise<string> {
   const a = await new Member(grpcRig(), 'a').start();
   a.join([], { clientAddress: '127.0.0.1:7410' });
-  ends.push(() => a.transport.stop(0));
+  cleanUp(() => a.transport.stop(0));
   return a.address;
 }
 
 /** The peer port of an older version, which does not identify itself. */
 async function earlierPeerPort(): Promise<string> {
-  const server = new Server();
-  ends.push(() => server.forceShutdown());
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
-      error === null ? resolve(bound) : reject(error),
-    );
-  });
-  return `127.0.0.1:${port}`;
+  return `127.0.0.1:${await serveGrpc(new Server())}`;
 }
 
 async function httpPort(): Promise<string> {
-  const server = createServer((_, response) => response.end());
-  ends.push(() => server.close());
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `127.0.0.1:${await serveHttp((_, response) => response.end())}`;
 }
 
 /** Closes the connection, like a member without TLS. */
 async function endingPort(): Promise<string> {
-  const server = createTcpServer((socket) => socket.end());
-  ends.push(() => server.close());
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `127.0.0.1:${await listen(createTcpServer((socket) => socket.end()))}`;
 }
 
 function client(...servers: readonly string[]): RollcallClient {
@@ -75,9 +60,7 @@ function client(...servers: readonly string[]): RollcallClient {
 }
 
 function clientWith(options: ClientOptions): RollcallClient {
-  const made = new RollcallClient({ spread: false, failFast: true, ...options });
-  ends.push(() => made.close());
-  return made;
+  return newClient({ spread: false, failFast: true, ...options });
 }
 
 describe.each([

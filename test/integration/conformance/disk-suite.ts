@@ -1,25 +1,19 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/domain/errors.ts';
 import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 
-export interface DiskFixture {
-  readonly disk: Disk;
-  dispose(): Promise<void>;
-}
-
 /** The contract of every Disk implementation. */
-export function diskSuite(name: string, make: () => Promise<DiskFixture>): void {
+export function diskSuite(name: string, make: () => Promise<Disk>): void {
   describe(`disk: ${name}`, () => {
-    let fixture: DiskFixture;
+    let disk: Disk;
 
     beforeEach(async () => {
-      fixture = await make();
+      disk = await make();
     });
-    afterEach(() => fixture.dispose());
 
-    directoryCases(() => fixture.disk);
-    fileCases(() => fixture.disk);
-    refusalCases(() => fixture.disk);
+    directoryCases(() => disk);
+    fileCases(() => disk);
+    refusalCases(() => disk);
   });
 }
 

@@ -1,6 +1,6 @@
 import { diskSuite } from './disk-suite.ts';
-import { memoryDiskFixture, nodeDiskFixture } from './fixtures.ts';
+import { memoryDisk, nodeDisk } from './fixtures.ts';
 
-diskSuite('MemoryDisk', memoryDiskFixture);
-diskSuite('NodeDisk', nodeDiskFixture);
-diskSuite('NodeDisk that is temporary', () => nodeDiskFixture(true));
+diskSuite('MemoryDisk', memoryDisk);
+diskSuite('NodeDisk', nodeDisk);
+diskSuite('NodeDisk that is temporary', () => nodeDisk(true));

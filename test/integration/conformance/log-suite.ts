@@ -6,26 +6,26 @@ import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
 import { entryDataBytesMax } from '../../../src/core/storage/log/frame.ts';
 import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { baseOf, emptyBase, entriesAfter, entryAfter, membership, pick, shown } from '../../kit/doubles/log-entries.ts';
-import type { DiskFixture } from './disk-suite.ts';
+import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 
 const segmentBytes = 16 * 4_096;
 
 /** The log of one test and how to open it again. */
 class LogHarness {
   readonly clock = new ManualClock();
-  readonly fixture: DiskFixture;
+  readonly disk: Disk;
   readonly failures: Error[] = [];
   log!: SegmentedLog;
   recovered!: RecoveredLog;
 
-  constructor(fixture: DiskFixture) {
-    this.fixture = fixture;
+  constructor(disk: Disk) {
+    this.disk = disk;
   }
 
   async open(bytes = segmentBytes): Promise<void> {
     const onFailure = (error: Error): void => void this.failures.push(error);
     const options = { clock: this.clock, appliedIndex: 0, segmentBytes: bytes, onFailure };
-    const { log, recovered } = await SegmentedLog.open(this.fixture.disk, options);
+    const { log, recovered } = await SegmentedLog.open(this.disk, options);
     this.log = log;
     this.recovered = recovered;
   }
@@ -37,20 +37,19 @@ class LogHarness {
 }
 
 /** What the log must do on every Disk. */
-export function logSuite(name: string, make: () => Promise<DiskFixture>): void {
+export function logSuite(name: string, make: () => Promise<Disk>): void {
   describe(`log: ${name}`, () => {
     let current: LogHarness;
 
     beforeEach(async () => {
       current = new LogHarness(await make());
-      const { disk } = current.fixture;
+      const { disk } = current;
       assert(!(await SegmentedLog.isInitialised(disk)), 'the disk is new');
       await SegmentedLog.initialise(disk, emptyBase, membership, segmentBytes);
       await current.open();
     });
     afterEach(async () => {
       await current.log.close();
-      await current.fixture.dispose();
       assert(current.failures.length === 0, () => `the log failed: ${String(current.failures[0])}`);
     });
 
@@ -66,7 +65,7 @@ function appendCases(current: () => LogHarness): void {
     for (let round = 0; round < 2; round++) {
       expect(harness.recovered).toEqual({ base: emptyBase, membership, entries: [], commit: 0, torn: undefined });
       expect([harness.log.durableIndex, harness.log.keptBytes]).toEqual([0, 0]);
-      expect(await SegmentedLog.isInitialised(harness.fixture.disk)).toBe(true);
+      expect(await SegmentedLog.isInitialised(harness.disk)).toBe(true);
       await harness.reopen();
     }
   });

@@ -1,5 +1,5 @@
-import { memoryDiskFixture, nodeDiskFixture } from './fixtures.ts';
+import { memoryDisk, nodeDisk } from './fixtures.ts';
 import { logSuite } from './log-suite.ts';
 
-logSuite('MemoryDisk', memoryDiskFixture);
-logSuite('NodeDisk', nodeDiskFixture);
+logSuite('MemoryDisk', memoryDisk);
+logSuite('NodeDisk', nodeDisk);

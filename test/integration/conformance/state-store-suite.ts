@@ -8,34 +8,27 @@ import { sliceBytesMax, sliceChangesMax } from '../../../src/core/storage/state/
 import type { StateChange, StateStore } from '../../../src/core/storage/state/state-store.ts';
 import { CountingClock, changesOf, contentOf, checkpointOf, someContent } from '../storage/state-fixtures.ts';
 
-/** One state that outlives the stores that open it. */
-export interface StateStoreHarness {
-  open(): Promise<StateStore>;
-  /** Frees what the harness holds; every store was closed before. */
-  dispose(): Promise<void>;
-}
-
-/** The contract of LevelStateStore and its fake. `make` returns a new, empty state. */
-export function stateStoreSuite(name: string, make: (clock: CountingClock) => Promise<StateStoreHarness>): void {
+/** The contract of LevelStateStore and its fake. `make` returns what opens a new, empty state. */
+export function stateStoreSuite(
+  name: string,
+  make: (clock: CountingClock) => Promise<() => Promise<StateStore>>,
+): void {
   describe(`${name} as a state store`, () => {
     let clock: CountingClock;
-    let harness: StateStoreHarness;
+    let open: () => Promise<StateStore>;
     let store: StateStore;
 
     beforeEach(async () => {
       clock = new CountingClock();
-      harness = await make(clock);
-      store = await harness.open();
+      open = await make(clock);
+      store = await open();
     });
 
-    afterEach(async () => {
-      await store.close();
-      await harness.dispose();
-    });
+    afterEach(() => store.close());
 
     const reopen = async (): Promise<void> => {
       await store.close();
-      store = await harness.open();
+      store = await open();
     };
 
     const context: SuiteContext = { store: () => store, reopen, turns: () => clock.turns };

@@ -13,6 +13,7 @@ import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 import { dataOf, queryOf, setUp, web } from './dns-setup.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 
 describe('names', () => {
   it.each([
@@ -355,7 +356,7 @@ describe('the server', () => {
     const ask = async (): Promise<void> => {
       const before = outcomes.length;
       udp.send(encode(queryOf(web)), port, '127.0.0.1');
-      await vi.waitFor(() => expect(outcomes.length).toBeGreaterThan(before), 10_000);
+      await eventually(() => expect(outcomes.length).toBeGreaterThan(before));
     };
     return {
       responder,
@@ -391,7 +392,7 @@ describe('the server', () => {
     clock.advance(500);
     await ask();
     expect(outcomes).toEqual(['NOERROR', 'NOERROR', 'limited', 'limited', 'NOERROR']);
-    await vi.waitFor(() => expect(replies.map((each) => each.flag_tc)).toEqual([false, false, true, false]), 10_000);
+    await eventually(() => expect(replies.map((each) => each.flag_tc)).toEqual([false, false, true, false]));
   });
 
   it('reads fragmented, pipelined TCP queries, and closes on idle or an oversized query', async () => {
@@ -399,7 +400,7 @@ describe('the server', () => {
     const socket = tcp().setNoDelay().resume();
     const two = Buffer.concat([streamEncode(queryOf(web)), streamEncode(queryOf('db.consul'))]);
     for (const byte of two) await new Promise((resolve) => socket.write(Buffer.of(byte), resolve));
-    await vi.waitFor(() => expect(outcomes).toEqual(['NOERROR', 'NXDOMAIN']), 10_000);
+    await eventually(() => expect(outcomes).toEqual(['NOERROR', 'NXDOMAIN']));
     clock.advance(dnsLimits.idleMsMax);
     await once(socket, 'close');
     const greedy = tcp().resume();

@@ -1,11 +1,10 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as settled } from 'node:timers/promises';
 import { decode, encode } from 'dns-packet';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { HostCache, hostLimits } from '../../../src/frontends/dns/hosts/host-cache.ts';
 import { HostLookup } from '../../../src/frontends/dns/hosts/host-lookup.ts';
@@ -14,6 +13,8 @@ import { clusterOfName } from '../../../src/frontends/xds/names.ts';
 import { parseNode } from '../../../src/frontends/xds/node.ts';
 import { hostsDouble } from '../../kit/doubles/hosts-double.ts';
 import { loneCluster } from '../../kit/doubles/traffic-double.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { dataOf, setUp, web } from './dns-setup.ts';
 
 const host = 'db1.corp.example';
@@ -152,7 +153,7 @@ it('the cache limits its addresses, lookups and names', async () => {
 });
 
 it('lookups use the hosts file and search domains, and distinguish absence from failure', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-hosts-'));
+  const directory = new Scratch().path;
   writeFileSync(join(directory, 'hosts'), '\ufeff10.2.0.1 Listed other # db1\r\n127.0.1.1 db1\r\n');
   writeFileSync(join(directory, 'resolv.conf'), 'search lab.example corp.example\n');
   const server = createSocket('udp4').on('message', (bytes, from) => {
@@ -162,10 +163,7 @@ it('lookups use the hosts file and search domains, and distinguish absence from 
     const flags = { [host]: 0, 'broken.example': 2 }[name] ?? 3;
     server.send(encode({ type: 'response', id, flags, questions, answers }), from.port, from.address);
   });
-  onTestFinished(() => {
-    server.close();
-    rmSync(directory, { recursive: true });
-  });
+  cleanUp(() => server.close());
   await once(server.bind(0, '127.0.0.1'), 'listening');
   const nameServers = [`127.0.0.1:${server.address().port}`];
   const lookup = new HostLookup({ clock: setUp().clock, nameServers, directory });

@@ -1,15 +1,13 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { openCallers } from '../../../src/gateway/caller-tokens.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'rollcall-tokens-'));
+const folder = new Scratch().path;
 const tokenFile = join(folder, 'shop.token');
 const settings = { anonymous: false, callers: { shop: { tokenFile, callsPerSecond: 0 } } };
-
-afterAll(() => rmSync(folder, { recursive: true }));
 
 it('a rotated token takes effect within seconds, and two can be valid during rotation', async () => {
   writeFileSync(tokenFile, 'old\n');

@@ -1,28 +1,16 @@
 import { once } from 'node:events';
 import { createServer, request as send, type IncomingMessage, type RequestListener, type Server } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
-import { type AddressInfo, connect } from 'node:net';
+import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  for (const close of closing.splice(0).reverse()) close();
-});
-
 async function gatewayTo(server: Server, options: Omit<TestGatewayOptions, 'ports'> = {}): Promise<TestGateway> {
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const gateway = await TestGateway.start({ ports: [(server.address() as AddressInfo).port], ...options });
-  closing.push(
-    () => server.close().closeAllConnections(),
-    () => gateway.stop(),
-  );
-  return gateway;
+  return TestGateway.start({ ports: [await listen(server)], ...options });
 }
 
 const echo: RequestListener = (request, response) => void response.end(JSON.stringify(request.headers));

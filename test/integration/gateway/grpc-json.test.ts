@@ -1,15 +1,9 @@
-import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { typesOfFiles } from '../../../src/gateway/grpc/proto-files.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 import { ShopService, writeProto } from './shop-service.ts';
-
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  for (const close of closing.splice(0).reverse()) close();
-});
 
 interface Shop {
   readonly service: ShopService;
@@ -20,10 +14,6 @@ interface Shop {
 async function shop(reflection?: readonly string[], timeoutMs?: number): Promise<Shop> {
   const service = await ShopService.start(reflection);
   const gateway = await TestGateway.start({ ports: [service.port], protocol: 'grpc', timeoutMs });
-  closing.push(
-    () => service.kill(),
-    () => gateway.stop(),
-  );
   const post: Shop['post'] = (path, body, headers = {}) =>
     fetch(`http://127.0.0.1:${gateway.port}/greeter/${path}`, {
       method: 'POST',
@@ -61,12 +51,7 @@ describe('JSON to gRPC transcoding', () => {
     mkdirSync(join(folder, 'v1'));
     renameSync(join(folder, 'shop.proto'), join(folder, 'v1/shop.proto'));
     const types = typesOfFiles([join(folder, 'v1/shop.proto')]);
-    rmSync(folder, { recursive: true });
     const gateway = await TestGateway.start({ ports: [service.port], protocol: 'grpc', types });
-    closing.push(
-      () => service.kill(),
-      () => gateway.stop(),
-    );
     const response = await fetch(`http://127.0.0.1:${gateway.port}/greeter/shop.v1.Orders/Echo`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },

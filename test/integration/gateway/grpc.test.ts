@@ -1,43 +1,31 @@
 import { once } from 'node:events';
 import { createServer as createHttp1Server } from 'node:http';
 import { type ClientHttp2Stream, connect, constants, createServer, type ServerHttp2Stream } from 'node:http2';
-import type { AddressInfo, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
 import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
-const closing: (() => void)[] = [];
+const service = (): Promise<ChattyService> => ChattyService.start();
 
-afterEach(() => {
-  for (const close of closing.splice(0).reverse()) close();
-});
-
-async function service(): Promise<ChattyService> {
-  const started = await ChattyService.start();
-  closing.push(() => started.kill());
-  return started;
-}
-
-async function gatewayTo(
+function gatewayTo(
   instances: readonly { readonly port: number }[],
   options: Omit<TestGatewayOptions, 'ports'> = {},
 ): Promise<TestGateway> {
-  const gateway = await TestGateway.start({ ...options, ports: instances.map(({ port }) => port) });
-  closing.push(() => gateway.stop());
-  return gateway;
+  return TestGateway.start({ ...options, ports: instances.map(({ port }) => port) });
 }
 
 function clientOf(gateway: TestGateway, options?: grpc.ClientOptions): ChattyClient {
-  const client = new ChattyClient(gateway.port, options);
-  closing.push(() => client.close());
-  return client;
+  return new ChattyClient(gateway.port, options);
 }
 
 describe('a gRPC call through the gateway', () => {
@@ -111,7 +99,7 @@ async function rawInstance(
   onStream: (stream: ServerHttp2Stream, socket: Socket | undefined) => void,
 ): Promise<{ readonly port: number }> {
   let last: Socket | undefined;
-  const server = createServer().listen(await closedPort(), '127.0.0.1');
+  const server = createServer();
   server.on('connection', (socket: Socket) => (last = socket));
   server.on('stream', (stream) =>
     onStream(
@@ -119,17 +107,14 @@ async function rawInstance(
       last,
     ),
   );
-  closing.push(() => server.close());
-  await once(server, 'listening');
-  return server.address() as AddressInfo;
+  return { port: await listen(server) };
 }
 
 describe('a gRPC call', () => {
   const message = Buffer.alloc(20_000, 'x');
 
   it('is retried on another instance if connecting fails or the stream is refused', async () => {
-    const gone = await rawInstance(() => undefined);
-    closing.pop()?.();
+    const gone = { port: await closedPort() };
     const refuses = await rawInstance((stream) => {
       stream.resume().once('end', () => stream.close(constants.NGHTTP2_REFUSED_STREAM));
     });
@@ -159,7 +144,7 @@ describe('a gRPC call', () => {
       while (!isDrained) await client.call('echo', message);
     };
     const lanes = Array.from({ length: 8 }, lane);
-    await expect.poll(() => first.seen.length, { timeout: 20_000 }).toBeGreaterThan(50);
+    await expect.poll(() => first.seen.length).toBeGreaterThan(50);
     await first.drain();
     isDrained = true;
     await Promise.all(lanes);
@@ -172,7 +157,7 @@ describe('a gRPC call', () => {
 async function settled(value: () => number): Promise<number> {
   let last = -1;
   const isStill = (): boolean => last === (last = value()) && last > 0;
-  await expect.poll(isStill, { interval: 200, timeout: 20_000 }).toBe(true);
+  await expect.poll(isStill, { interval: 200 }).toBe(true);
   return last;
 }
 
@@ -183,7 +168,7 @@ describe('the gateway', () => {
 
   function rawCalls({ port }: TestGateway, path: string): readonly ClientHttp2Stream[] {
     const session = connect(`http://127.0.0.1:${port}`);
-    closing.push(() => session.destroy());
+    cleanUp(() => session.destroy());
     const headers = { ':method': 'POST', ':path': path, ':authority': 'greeter', 'content-type': 'application/grpc' };
     return Array.from({ length: readers }, () =>
       session.request(headers, { endStream: false }).on('error', () => undefined),
@@ -241,10 +226,7 @@ describe('the gateway', () => {
 
 describe('gateway errors over gRPC', () => {
   it('return UNAVAILABLE and log the instance that does not speak gRPC', async () => {
-    const server = createHttp1Server().listen(0, '127.0.0.1');
-    closing.push(() => server.close());
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
+    const port = await listen(createHttp1Server());
     const gateway = await gatewayTo([{ port }]);
     await expect(clientOf(gateway).call('echo')).rejects.toMatchObject({ code: grpc.status.UNAVAILABLE });
     await expect.poll(() => gateway.reports[0]?.problem).toContain(`127.0.0.1:${port}: the connection was lost`);

@@ -1,9 +1,11 @@
 // Random legal headers through the gateway. HTTP/1.1 uses raw sockets, since Node's own classes change headers.
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 import { cases } from '../../kit/project/effort.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 
@@ -133,20 +135,9 @@ const instance = createServer({ noDelay: true }, (socket) =>
     },
   ),
 );
-let gateway: TestGateway;
-let withCors: TestGateway;
-
-beforeAll(async () => {
-  await once(instance.listen(0, '127.0.0.1'), 'listening');
-  const ports = [(instance.address() as AddressInfo).port];
-  gateway = await TestGateway.start({ ports });
-  withCors = await TestGateway.start({ ports, allowedOrigins: ['https://shop.example.com'] });
-});
-
-afterAll(() => {
-  for (const each of [gateway, withCors]) each.stop();
-  instance.close();
-});
+const ports = [await listen(instance)];
+const gateway = await TestGateway.start({ ports });
+const withCors = await TestGateway.start({ ports, allowedOrigins: ['https://shop.example.com'] });
 
 function respondWith(message: Message, first = 'HTTP/1.1 200 OK'): void {
   respond = (socket) => socket.write(encode(first, message).join(''), 'latin1');
@@ -230,12 +221,7 @@ it('passes the metadata of gRPC on', async () => {
       finish(stream, { ...response, trailers: [['grpc-status', '0'], ...(response.trailers ?? [])] });
     });
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const grpc = await TestGateway.start({ ports: [(server.address() as AddressInfo).port], protocol: 'grpc' });
-  onTestFinished(() => {
-    grpc.stop();
-    server.close();
-  });
+  const grpc = await TestGateway.start({ ports: [await listen(server)], protocol: 'grpc' });
   const own = { 'content-type': 'application/grpc', 'rollcall-service': 'greeter' };
   await fc.assert(
     fc.asyncProperty(anyFields, messages, async (headers, given) => {
@@ -291,5 +277,5 @@ it('responds with 502 and logs why if it cannot write a response', async () => {
   const { ':status': status, ...headers } = grouped((await callOverHttp2(gateway.port, plain)).headers);
   expect([status, headers['content-encoding']]).toEqual([['502'], undefined]);
   const problem = expect.stringMatching(/greeter cannot be passed on: .*700/);
-  await vi.waitFor(() => expect(gateway.reports).toContainEqual(expect.objectContaining({ status: 502, problem })));
+  await eventually(() => expect(gateway.reports).toContainEqual(expect.objectContaining({ status: 502, problem })));
 });

@@ -1,16 +1,9 @@
 import { once } from 'node:events';
-import {
-  Agent,
-  createServer,
-  request as send,
-  type IncomingMessage,
-  type RequestListener,
-  type Server,
-} from 'node:http';
+import { Agent, createServer, request as send, type IncomingMessage, type RequestListener } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
-import { type AddressInfo, connect, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { RetryBudget, retryLimits } from '../../../src/domain/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
@@ -23,22 +16,9 @@ import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
 
 const clock = new SystemClock();
-const servers: Server[] = [];
-
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close().closeAllConnections();
-});
-
-async function listen(server: Server): Promise<number> {
-  servers.push(server);
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  return (server.address() as AddressInfo).port;
-}
-
-const serve = (listener: RequestListener): Promise<number> => listen(createServer(listener));
 
 interface Gateway {
   readonly url: string;
@@ -81,7 +61,7 @@ const echo: RequestListener = (request, response) => {
 
 describe('a call through the gateway', () => {
   it('keeps its headers, except hop-by-hop headers and the token', async () => {
-    const { reports, url } = await gatewayTo(await serve(echo));
+    const { reports, url } = await gatewayTo(await serveHttp(echo));
     const headers = { 'rollcall-token': 'secret', authorization: 'Bearer of-the-service', 'x-own': '1' };
     const response = (await (await fetch(`${url}/web/a%20b?c=d`, { headers })).json()) as { headers: object };
     expect(response).toMatchObject({ method: 'GET', url: '/a%20b?c=d' });
@@ -97,7 +77,7 @@ describe('a call through the gateway', () => {
   });
 
   it('drops the headers listed in Connection', async () => {
-    const { port } = await gatewayTo(await serve(echo));
+    const { port } = await gatewayTo(await serveHttp(echo));
     const headers = { connection: 'close, X-Secret', 'x-secret': '1', te: 'trailers' };
     const [response] = (await once(send({ port, path: '/web/', headers }).end(), 'response')) as [IncomingMessage];
     const { headers: seen } = JSON.parse(await text(response)) as { headers: object };
@@ -106,7 +86,7 @@ describe('a call through the gateway', () => {
   });
 
   it('streams in both directions while neither side has ended', async () => {
-    const { port } = await gatewayTo(await serve((request, response) => request.pipe(response)));
+    const { port } = await gatewayTo(await serveHttp((request, response) => request.pipe(response)));
     const call = send({ port, path: '/web/', method: 'POST' });
     call.write('one');
     const [reply] = (await once(call, 'response')) as [IncomingMessage];
@@ -118,7 +98,7 @@ describe('a call through the gateway', () => {
   });
 
   it('keeps the connection reusable after an early response', async () => {
-    const { port } = await gatewayTo(await serve((_, response) => response.writeHead(413).end('too much')));
+    const { port } = await gatewayTo(await serveHttp((_, response) => response.writeHead(413).end('too much')));
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     for (const ending of ['first', 'second']) {
       const call = send({ agent, port, path: '/web/', method: 'POST' });
@@ -137,7 +117,7 @@ describe('a call through the gateway', () => {
     let leave: () => void = () => undefined;
     const left = new Promise<void>((resolve) => (leave = resolve));
     const { url, web } = await gatewayTo(
-      await serve((_, response) => void response.writeHead(200).once('close', leave).write('first')),
+      await serveHttp((_, response) => void response.writeHead(200).once('close', leave).write('first')),
     );
     const abort = new AbortController();
     await fetch(`${url}/web/`, { signal: abort.signal });
@@ -149,15 +129,15 @@ describe('a call through the gateway', () => {
 
   it('is retried with its body on another instance if connecting fails', async () => {
     const dead = await closedPort();
-    const { url, web } = await gatewayTo(dead, await serve((request, response) => request.pipe(response)));
+    const { url, web } = await gatewayTo(dead, await serveHttp((request, response) => request.pipe(response)));
     const response = await fetch(`${url}/web/`, { method: 'POST', body: 'x'.repeat(200_000) });
     expect((await response.text()).length).toBe(200_000);
     expect(web.failed).toEqual([`${dead}`]);
   });
 
   it('is retried after a broken connection only if it is idempotent', async () => {
-    const breaks = await serve((request) => request.socket.destroy());
-    const works = await serve((_, response) => response.end('ok'));
+    const breaks = await serveHttp((request) => request.socket.destroy());
+    const works = await serveHttp((_, response) => response.end('ok'));
     const { url } = await gatewayTo(breaks, works);
     expect((await fetch(`${url}/web/`)).status).toBe(200);
     const post = await fetch(`${url}/web/`, { method: 'POST', body: 'pay' });
@@ -177,13 +157,13 @@ describe('a call through the gateway', () => {
 
   it('discards the rest of an error response when it is retried', async () => {
     let gone: Promise<unknown> | undefined;
-    const endless = await serve((request, response) => {
+    const endless = await serveHttp((request, response) => {
       gone = once(request.socket, 'close');
       response.writeHead(503);
       const more = (): void => void (request.socket.destroyed || response.write('busy', () => setImmediate(more)));
       more();
     });
-    const { url } = await gatewayTo(endless, await serve((_, response) => response.end('ok')));
+    const { url } = await gatewayTo(endless, await serveHttp((_, response) => response.end('ok')));
     expect(await (await fetch(`${url}/web/`)).text()).toBe('ok');
     expect(gone).toBeDefined();
     await gone;
@@ -192,7 +172,7 @@ describe('a call through the gateway', () => {
   it('is retried on the same instance if an idle connection was just closed', async () => {
     let isFirst = true;
     const { url, web } = await gatewayTo(
-      await serve((request, response) => {
+      await serveHttp((request, response) => {
         // The second call on this connection finds it closed.
         request.socket.once('data', () => request.socket.destroy());
         response.end(isFirst ? 'first' : 'second');
@@ -206,7 +186,7 @@ describe('a call through the gateway', () => {
 
   it('times out only once on a reused connection', async () => {
     let calls = 0;
-    const port = await serve((_, response) => {
+    const port = await serveHttp((_, response) => {
       if (++calls === 1) response.end('ok');
     });
     const manual = new ManualClock();
@@ -217,12 +197,11 @@ describe('a call through the gateway', () => {
     await expect.poll(() => calls).toBe(2);
     manual.advance(2_000);
     expect([(await second).status, calls]).toEqual([504, 2]);
-    gateway.stop();
   });
 
   it("is aborted if the instance's response is truncated", async () => {
     const { url } = await gatewayTo(
-      await serve((_, response) => response.write('half', () => response.socket?.destroy())),
+      await serveHttp((_, response) => response.write('half', () => response.socket?.destroy())),
     );
     await expect((await fetch(`${url}/web/`)).text()).rejects.toThrow('terminated');
   });
@@ -233,7 +212,7 @@ describe('the gateway rejects', () => {
     path: string,
     headers: Record<string, string> = {},
   ): Promise<{ status: number; detail: string }> {
-    const { url } = await gatewayTo(await serve(echo));
+    const { url } = await gatewayTo(await serveHttp(echo));
     const response = await fetch(`${url}${path}`, { headers });
     const { detail } = (await response.json()) as { detail: string };
     return { status: response.status, detail };
@@ -251,7 +230,7 @@ describe('the gateway rejects', () => {
   });
 
   it('a body of ambiguous length', async () => {
-    const { port, web } = await gatewayTo(await serve(echo));
+    const { port, web } = await gatewayTo(await serveHttp(echo));
     const ambiguous = ['Content-Length: 5\r\nTransfer-Encoding: chunked', 'Content-Length: 5\r\nContent-Length: 6'];
     for (const lengths of ambiguous) {
       const socket = connect(port, '127.0.0.1');
@@ -268,7 +247,7 @@ it.each([
   ['a plain request', 'close, content-length'],
 ])('the body of %s stays framed if Connection names its length', async (_, options) => {
   holdTimers(retryLimits.connectMsMax);
-  const instance = await serve((request, response) => void text(request).then((body) => response.end(`<${body}>`)));
+  const instance = await serveHttp((request, response) => void text(request).then((body) => response.end(`<${body}>`)));
   const { port } = await gatewayTo(instance);
   const socket = connect(port, '127.0.0.1');
   socket.write(`GET /web/ HTTP/1.1\r\nHost: a\r\nConnection: ${options}\r\nContent-Length: 5\r\n\r\nhello`);
@@ -299,7 +278,7 @@ describe('an upgrade request', () => {
 
   it('receives the response of an instance that declines the upgrade', async () => {
     holdTimers(retryLimits.connectMsMax);
-    const { port } = await gatewayTo(await serve((_, response) => response.writeHead(403).end('no')));
+    const { port } = await gatewayTo(await serveHttp((_, response) => response.writeHead(403).end('no')));
     const headers = { connection: 'Upgrade', upgrade: 'echo' };
     const [reply] = (await once(send({ port, path: '/web/ws', headers }).end(), 'response')) as [IncomingMessage];
     expect([reply.statusCode, await text(reply)]).toEqual([403, 'no']);

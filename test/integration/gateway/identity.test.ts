@@ -1,12 +1,11 @@
-import { once } from 'node:events';
 import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { certificateOf, IdentityDirectory, idOf, newRoot } from '../../kit/support/client/identities.ts';
 import { RuleMember, TestRelay } from '../../kit/support/client/ruled-service.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 import { Greeter, GreeterClient } from '../client/greeters.ts';
-import { startGateway } from './whole-gateway.ts';
 
 const root = await newRoot('root');
 const [web, own] = [await certificateOf(root, 'web'), await certificateOf(root, 'gateway')];
@@ -15,22 +14,18 @@ async function scene(protocol: string, port: number, hasIdentity = true) {
   const relay = await TestRelay.start(port, web, root);
   const member = await RuleMember.start({ mode: 'enforce', ports: [relay.port], protocol });
   const store = new IdentityDirectory().write(own, root);
-  const { stop, url } = await startGateway({
-    registry: { servers: [member.address] },
+  const { url } = await startGateway(member.address, {
     anonymous: true,
     services: { web: {}, pay: {} },
     ...(hasIdentity && { identity: store.paths }),
   });
-  onTestFinished(stop);
   return { member, relay, store, url };
 }
 
-async function httpProgram(): Promise<number> {
+function httpProgram(): Promise<number> {
   const server = createServer((_, response) => response.end('hello'));
   server.on('upgrade', (_, socket) => socket.end('HTTP/1.1 101 OK\r\nconnection: upgrade\r\nupgrade: echo\r\n\r\n'));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return listen(server);
 }
 
 function upgrade(url: string): Promise<number | undefined> {
@@ -64,11 +59,9 @@ it('sends nothing without an identity', async () => {
 
 it('proxies gRPC through changes of rule and certificate, and closes the old connection', async () => {
   const greeter = await Greeter.start('hello');
-  onTestFinished(() => greeter.kill());
   const { member, relay, store, url } = await scene('grpc', greeter.port);
   const open = (service: string): GreeterClient => {
     const client = new GreeterClient(new URL(url).host, { 'grpc.default_authority': service });
-    onTestFinished(() => client.close());
     return client;
   };
   const client = open('web');
@@ -76,7 +69,7 @@ it('proxies gRPC through changes of rule and certificate, and closes the old con
   await expect(open('pay').hello()).rejects.toThrow('UNAVAILABLE');
   store.write(await certificateOf(root, 'renewed'), root);
   const callers = (): Promise<string[]> => client.hello().then(() => [...relay.open.values()]);
-  await expect.poll(callers, { timeout: 20_000 }).toEqual([idOf('renewed')]);
+  await expect.poll(callers).toEqual([idOf('renewed')]);
   for (const mode of ['open', 'report'] as const) {
     await member.set({ mode });
     await client.hello();

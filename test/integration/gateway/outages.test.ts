@@ -1,61 +1,46 @@
-import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { startGateway } from './whole-gateway.ts';
+import { readdirSync } from 'node:fs';
+import type { RequestListener } from 'node:http';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { eventually, until } from '../../kit/fixtures/waiting.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 
-let registry: TestRegistry;
+let cluster: TestCluster;
 let client: RollcallClient;
 
 beforeEach(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address });
+  cluster = await startCluster();
+  client = cluster.client();
   await serve('good', (_, response) => response.end('ok'));
 });
 
-afterEach(() => {
-  client.close();
-  return registry.stop();
-});
-
 async function serve(id: string, listener: RequestListener): Promise<void> {
-  const server = createServer(listener).listen(0, '127.0.0.1');
-  onTestFinished(() => server.close().closeAllConnections());
-  await once(server, 'listening');
-  const endpoints = [{ protocol: 'http', address: '127.0.0.1', port: (server.address() as AddressInfo).port }];
+  const endpoints = [{ protocol: 'http', address: '127.0.0.1', port: await serveHttp(listener) }];
   await client.register({ instance: { service: 'web', id, version: id, endpoints }, lifetime: { persistent: true } });
 }
 
-async function gatewayUrl(cacheDirectory = ''): Promise<string> {
-  const settings = { anonymous: true, services: { web: { policy: 'round-robin' } } };
-  const { stop, url } = await startGateway({ registry: { servers: [registry.address], cacheDirectory }, ...settings });
-  onTestFinished(stop);
-  return url;
+async function gatewayUrl(more: object = {}): Promise<string> {
+  const registry = { servers: cluster.clientAddresses, ...more };
+  const settings = { registry, anonymous: true, services: { web: { policy: 'round-robin' } } };
+  return (await startGateway(cluster.servers, settings)).url;
 }
 
 it('a gateway starts from its cache while no member responds', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-cache-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  await gatewayUrl(directory);
-  await until(() => readdirSync(directory).filter((name) => name.endsWith('.json')).length === 2, 'the cache files');
-  registry.disconnect();
-  const url = await gatewayUrl(directory);
+  const cacheDirectory = new Scratch().path;
+  await gatewayUrl({ cacheDirectory });
+  await until(() => readdirSync(cacheDirectory).filter((name) => name.endsWith('.json')).length === 2);
+  await cluster.kill('a', 'SIGTERM');
+  const url = await gatewayUrl({ cacheDirectory });
   expect(await (await fetch(`${url}/web/`)).text()).toBe('ok');
   expect(await (await fetch(`${url}/query?name=web`)).json()).toMatchObject([{ id: 'good' }]);
 });
 
 it('a gateway uses its preferred member', async () => {
-  const empty = await startRegistry();
-  onTestFinished(() => empty.stop());
-  const members = { servers: [empty.address], preferredServers: [registry.address] };
-  const { stop, url } = await startGateway({ registry: members, anonymous: true, services: { web: {} } });
-  onTestFinished(stop);
+  const empty = await startCluster();
+  const url = await gatewayUrl({ servers: empty.clientAddresses, preferredServers: cluster.clientAddresses });
   expect(await (await fetch(`${url}/web/`)).text()).toBe('ok');
 });
 
@@ -78,6 +63,6 @@ describe.each(['gateway', 'library'])('the %s', (kind) => {
     expect(bad).toBeLessThan(15);
     const errors = async () =>
       (await client.map()).arrows.flatMap(({ versions }) => versions).filter((each) => each.errorsPerMinute > 0);
-    await vi.waitFor(async () => expect(await errors()).toMatchObject([{ version: 'bad' }]), 25_000);
+    await eventually(async () => expect(await errors()).toMatchObject([{ version: 'bad' }]));
   });
 });

@@ -1,76 +1,23 @@
-import { once } from 'node:events';
-import { createServer, type RequestListener, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { SystemClock } from '../../../src/base/system-clock.ts';
-import { SystemRandom } from '../../../src/base/system-random.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { gatewayConfigOf } from '../../../src/gateway/config.ts';
-import { Gateway } from '../../../src/gateway/gateway.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import type { RequestListener } from 'node:http';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { startRegistry } from '../../../src/testkit/index.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 import { ShopService } from './shop-service.ts';
 
-let registry: TestRegistry;
-let client: RollcallClient;
-let gateway: Gateway;
-let url = '';
-const servers: Server[] = [];
-const services = [
-  'web',
-  'kept',
-  'asked',
-  'invoked',
-  'sent',
-  'merged',
-  'long',
-  'leaving',
-  'silent',
-  'shop',
-  'slow',
-  'lenient',
-  'down',
-];
+const services = 'web kept asked invoked sent merged long leaving silent shop slow lenient down'.split(' ');
 
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address });
-  const settings = {
-    listen: '127.0.0.1:0',
-    metrics: '',
-    registry: { servers: [registry.address] },
-    anonymous: true,
-    services: Object.fromEntries(services.map((name) => [name, { timeoutMs: name === 'slow' ? 300 : 5_000 }])),
-  };
-  gateway = new Gateway({
-    config: gatewayConfigOf(JSON.stringify(settings), 'gateway.yaml', '/', {}),
-    clock: new SystemClock(),
-    random: new SystemRandom(),
-    onCall: () => undefined,
-    onFault: (error) => {
-      throw error;
-    },
-    onRejected: (error) => {
-      throw error;
-    },
-  });
-  const { port } = await gateway.start();
-  url = `http://127.0.0.1:${port}`;
+const registry = await startRegistry();
+cleanUp(() => registry.stop());
+const client = newClient({ servers: registry.address });
+const { url } = await startGateway(registry.address, {
+  metrics: '',
+  anonymous: true,
+  services: Object.fromEntries(services.map((name) => [name, { timeoutMs: name === 'slow' ? 300 : 5_000 }])),
 });
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close().closeAllConnections();
-});
-afterAll(async () => {
-  await gateway.stop(0);
-  client.close();
-  await registry.stop();
-});
-
-async function serve(listener: RequestListener): Promise<number> {
-  const server = createServer(listener).listen(0, '127.0.0.1');
-  servers.push(server);
-  await once(server, 'listening');
-  return (server.address() as AddressInfo).port;
-}
 
 interface Answer {
   readonly status: number;
@@ -257,7 +204,7 @@ describe('GET /query', () => {
 
 describe('/invoke', () => {
   it("returns one instance's response unchanged", async () => {
-    const port = await serve((request, response) => {
+    const port = await serveHttp((request, response) => {
       response.writeHead(418, { 'x-own': request.url });
       request.pipe(response);
     });
@@ -270,7 +217,7 @@ describe('/invoke', () => {
 
   it('calls only instances that meet the conditions', async () => {
     for (const version of ['1.0.0', '2.0.0']) {
-      const port = await serve((_, response) => response.end(version));
+      const port = await serveHttp((_, response) => response.end(version));
       await register({ name: 'invoked', id: version, address: `${port}`, version });
     }
     const responses = Array.from({ length: 4 }, async () =>
@@ -287,7 +234,7 @@ describe('/invoke', () => {
 
 describe('/dispatch', () => {
   it('accepts responses with a duplicate Content-Length', async () => {
-    const port = await serve((_, response) => {
+    const port = await serveHttp((_, response) => {
       response.socket?.end('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok');
     });
     await register({ name: 'lenient', address: `${port}` });
@@ -307,7 +254,7 @@ describe('/dispatch', () => {
       e: (_, response) => response.end(Buffer.alloc(1024 * 1024 + 1)),
     };
     for (const [id, listener] of Object.entries(responses)) {
-      await register({ name: 'sent', id, address: `${await serve(listener)}` });
+      await register({ name: 'sent', id, address: `${await serveHttp(listener)}` });
     }
     const body = '{"id": 12345678901234567890, "x": [1.50, "12345678901234567890"]}';
     const response = await fetch(`${url}/dispatch?name=sent&path=/x`, { method: 'POST', body });
@@ -326,7 +273,7 @@ describe('/dispatch', () => {
     let leave: () => void = () => undefined;
     const left = new Promise<void>((resolve) => (leave = resolve));
     const abort = new AbortController();
-    const port = await serve((request) => {
+    const port = await serveHttp((request) => {
       request.socket.once('close', leave);
       abort.abort();
     });
@@ -348,7 +295,7 @@ it('/aggregate merges objects by their key, and lists conflicts and failures', a
     c: { name: 'none' },
   };
   for (const [id, reply] of Object.entries(responses)) {
-    const port = await serve((_, response) => response.end(JSON.stringify(reply)));
+    const port = await serveHttp((_, response) => response.end(JSON.stringify(reply)));
     await register({ name: 'merged', id, address: `${port}` });
   }
   expect((await ask('/aggregate?name=merged&path=/stock&key=sku')).json).toEqual({
@@ -361,15 +308,15 @@ it('/aggregate merges objects by their key, and lists conflicts and failures', a
 });
 
 it('/aggregate distinguishes ids beyond the precision of a JavaScript number', async () => {
-  const port = await serve((_, response) => response.end('[{"id":12345678901234567890},{"id":12345678901234567891}]'));
+  const port = await serveHttp((_, response) =>
+    response.end('[{"id":12345678901234567890},{"id":12345678901234567891}]'),
+  );
   await register({ name: 'long', address: `${port}` });
   const text = await (await fetch(`${url}/aggregate?name=long&key=id`)).text();
   expect(text).toContain('"items":[{"id":12345678901234567890},{"id":12345678901234567891}]');
 });
 
 describe('calls to all instances of a gRPC service', () => {
-  const shops: ShopService[] = [];
-
   /** Calls the method of the service with JSON. */
   const post = (route: string, method: string, body: object): Promise<Answer> => {
     const headers = { 'content-type': 'application/json' };
@@ -383,12 +330,8 @@ describe('calls to all instances of a gRPC service', () => {
       ['slow', 'a'],
     ] as const) {
       const shop = await ShopService.start();
-      shops.push(shop);
       await register({ name, id, address: `${shop.port}`, protocol: 'grpc' });
     }
-  });
-  afterAll(() => {
-    for (const shop of shops) shop.kill();
   });
 
   it('return JSON, or the status on failure', async () => {
@@ -440,8 +383,7 @@ describe('calls to all instances of a gRPC service', () => {
   });
 
   it('report unreachable instances', async () => {
-    const port = await serve(() => undefined);
-    await new Promise((resolve) => servers.pop()?.close(resolve));
+    const port = await closedPort();
     await register({ name: 'shop', id: 'gone', address: `${port}`, protocol: 'grpc' });
     expect((await post('/dispatch?name=shop', 'Echo', {})).json).toEqual([
       { id: 'a', status: 200, body: {} },

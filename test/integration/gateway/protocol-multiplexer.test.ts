@@ -1,13 +1,12 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type RequestListener } from 'node:http';
+import { writeFileSync } from 'node:fs';
+import type { RequestListener } from 'node:http';
 import { type ClientHttp2Session, connect as speakHttp2, type IncomingHttpHeaders } from 'node:http2';
-import { type AddressInfo, connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
+import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectSecurely, type TLSSocket } from 'node:tls';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { hello } from '../../kit/fuzz/raw-frames.ts';
 import { clientUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
@@ -15,13 +14,10 @@ import { openCertificate } from '../../../src/gateway/listener/certificate-files
 import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
 import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
-
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  for (const close of closing.splice(0).reverse()) close();
-});
 
 const echo: RequestListener = (request, response) => {
   response.writeHead(200, { 'x-method': request.method, 'x-url': request.url, connection: 'close' });
@@ -29,15 +25,7 @@ const echo: RequestListener = (request, response) => {
 };
 
 async function gatewayWith(options: Omit<TestGatewayOptions, 'ports'> = {}): Promise<TestGateway> {
-  const instance = createServer(echo).listen(0, '127.0.0.1');
-  await once(instance, 'listening');
-  const { port } = instance.address() as AddressInfo;
-  const gateway = await TestGateway.start({ ...options, ports: [port] });
-  closing.push(
-    () => instance.close().closeAllConnections(),
-    () => gateway.stop(),
-  );
-  return gateway;
+  return TestGateway.start({ ...options, ports: [await serveHttp(echo)] });
 }
 
 async function callOverHttp2(
@@ -45,7 +33,7 @@ async function callOverHttp2(
   headers: Record<string, string>,
   body?: string,
 ): Promise<{ headers: IncomingHttpHeaders; body: string }> {
-  closing.push(() => session.destroy());
+  cleanUp(() => session.destroy());
   const call = session.request({ ':path': '/greeter/a', ...headers }, { endStream: body === undefined });
   if (body !== undefined) call.end(body);
   const [response] = (await once(call, 'response')) as [IncomingHttpHeaders];
@@ -54,7 +42,7 @@ async function callOverHttp2(
 
 function socketTo({ port }: TestGateway): Socket {
   const socket = connect(port, '127.0.0.1').on('error', () => undefined);
-  closing.push(() => socket.destroy());
+  cleanUp(() => socket.destroy());
   return socket;
 }
 
@@ -78,7 +66,7 @@ describe('the gateway port', () => {
   it('sends 100 Continue over HTTP/2', async () => {
     const { port } = await gatewayWith();
     const session = speakHttp2(`http://127.0.0.1:${port}`);
-    closing.push(() => session.destroy());
+    cleanUp(() => session.destroy());
     const call = session.request({ ':path': '/greeter/a', ':method': 'POST', expect: '100-continue' });
     await once(call, 'continue');
     call.end('a body');
@@ -93,8 +81,7 @@ describe('the gateway port', () => {
   });
 
   it('serves both protocols over TLS, and reloads renewed certificates', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'rollcall-gateway-'));
-    closing.push(() => rmSync(folder, { recursive: true }));
+    const folder = new Scratch().path;
     const nowMs = Date.now();
     const authority = await createCa('test', nowMs);
     const paths = { certificate: join(folder, 'gateway.pem'), key: join(folder, 'gateway.key') };
@@ -111,7 +98,7 @@ describe('the gateway port', () => {
     const ca = authority.certificate;
     const nameAt = async (ALPNProtocols: string[]): Promise<unknown[]> => {
       const socket: TLSSocket = connectSecurely({ host: '127.0.0.1', port: gateway.port, ca, ALPNProtocols });
-      closing.push(() => socket.destroy());
+      cleanUp(() => socket.destroy());
       await once(socket, 'secureConnect');
       return [socket.alpnProtocol, socket.getPeerCertificate().subject.CN];
     };

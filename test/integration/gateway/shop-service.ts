@@ -1,9 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import * as grpc from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
 
 const common = `syntax = "proto3";
 package shop.common;
@@ -50,10 +49,7 @@ export class ShopService {
   /** @param reflection Versions of server reflection. */
   static async start(reflection: readonly string[] = ['v1', 'v1alpha']): Promise<ShopService> {
     const service = new ShopService(reflection);
-    const credentials = grpc.ServerCredentials.createInsecure();
-    service.port = await new Promise((resolve, reject) => {
-      service.#server.bindAsync('127.0.0.1:0', credentials, (error, port) => (error ? reject(error) : resolve(port)));
-    });
+    service.port = await serveGrpc(service.#server);
     return service;
   }
 
@@ -120,10 +116,10 @@ function any(type: string, value: Buffer): Buffer {
 
 /** Writes the proto files into a new folder, and returns that. */
 export function writeProto(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'rollcall-proto-'));
-  writeFileSync(join(folder, 'common.proto'), common);
-  writeFileSync(join(folder, 'shop.proto'), shop);
-  return folder;
+  const folder = new Scratch();
+  folder.write('common.proto', common);
+  folder.write('shop.proto', shop);
+  return folder.path;
 }
 
 function loadProto(): Readonly<Record<string, unknown>> {
@@ -133,7 +129,5 @@ function loadProto(): Readonly<Record<string, unknown>> {
   const loader = load('@grpc/proto-loader') as {
     readonly loadSync: (file: string, options: object) => Readonly<Record<string, unknown>>;
   };
-  const definition = loader.loadSync('shop.proto', { includeDirs: [folder], longs: String, keepCase: true });
-  rmSync(folder, { recursive: true });
-  return definition;
+  return loader.loadSync('shop.proto', { includeDirs: [folder], longs: String, keepCase: true });
 }

@@ -1,24 +1,19 @@
 import { once } from 'node:events';
 import { createServer, request as send, type IncomingMessage } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
-import { afterEach, expect, it } from 'vitest';
-import { startGateway } from './whole-gateway.ts';
-
-const closing: (() => unknown)[] = [];
-
-afterEach(async () => {
-  for (const close of closing.splice(0).reverse()) await close();
-});
+import { connect } from 'node:net';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 
 it('a stopping gateway closes and reports open streams after the grace period', async () => {
-  const instance = createServer((_, response) => response.write('first')).listen(0, '127.0.0.1');
+  const instance = createServer((_, response) => response.write('first'));
   instance.on('upgrade', (_request, socket) => {
     socket.on('error', () => undefined).write('HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n');
   });
-  await once(instance, 'listening');
-  const { port } = instance.address() as AddressInfo;
-  const { gateway, reports, stop, url } = await startGateway({ anonymous: true, services: { web: {} } });
-  closing.push(() => instance.close().closeAllConnections(), stop);
+  const port = await listen(instance);
+  const { servers } = await startCluster();
+  const { gateway, reports, url } = await startGateway(servers, { anonymous: true, services: { web: {} } });
   await fetch(`${url}/register`, { method: 'POST', body: new URLSearchParams({ name: 'web', address: `${port}` }) });
   const [events] = (await once(send(`${url}/web/events`).end(), 'response')) as [IncomingMessage];
   events.on('error', () => undefined);

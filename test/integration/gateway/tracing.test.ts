@@ -1,62 +1,40 @@
 // The trace data that callers and the collector receive from the gateway.
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { expect, it, onTestFinished } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
-import { startGateway, type WholeGateway } from './whole-gateway.ts';
 
-const web = createServer(({ headers }, response) => response.end(headers['traceparent']));
 const token = { 'rollcall-token': 'secret' };
-let folder: string;
-let collector: Collector;
-let whole: WholeGateway;
-let closed: number;
+const cluster = await startCluster();
+const client = cluster.client();
+const collector = await Collector.start();
+const closed = await closedPort();
+const web = await serveHttp(({ headers }, response) => response.end(headers['traceparent']));
+for (const [service, port] of Object.entries({ dead: closed, web })) {
+  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
+  await client.register({ instance: { service, id: `${service}-1`, endpoints }, lifetime: { persistent: true } });
+}
+const settings = {
+  anonymous: true,
+  callers: { shop: { tokenFile: cluster.scratch.write('token', 'secret') } },
+  services: { web: {}, dead: {} },
+  tracing: { endpoint: collector.url, samplePercent: 0 },
+};
+const whole = await startGateway(cluster.servers, settings);
+await until(async () => (await fetch(`${whole.url}/web/`)).ok);
+await until(async () => (await client.map()).arrows.some(({ caller }) => caller === 'default/gateway'));
 
 function traceOf(letter: string): { readonly id: string; readonly traceparent: string } {
   return { id: letter.repeat(32), traceparent: `00-${letter.repeat(32)}-${'1'.repeat(16)}-01` };
 }
 
 function spanIn(trace: string) {
-  return vi.waitUntil(() => collector.spans.find((span) => span.trace === trace), 20_000);
+  return until(() => collector.spans.find((span) => span.trace === trace));
 }
-
-beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'rollcall-tracing-'));
-  writeFileSync(join(folder, 'token'), 'secret');
-  collector = await Collector.start();
-  whole = await startGateway({
-    anonymous: true,
-    callers: { shop: { tokenFile: join(folder, 'token') } },
-    services: { web: {}, dead: {} },
-    tracing: { endpoint: collector.url, samplePercent: 0 },
-  });
-  await once(web.listen(0, '127.0.0.1'), 'listening');
-  [closed = 0] = await freePorts(1);
-  const client = new RollcallClient({ servers: whole.registry });
-  for (const [service, port] of Object.entries({ dead: closed, web: (web.address() as AddressInfo).port })) {
-    const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
-    await client.register({ instance: { service, id: `${service}-1`, endpoints }, lifetime: { persistent: true } });
-  }
-  await vi.waitUntil(async () => (await fetch(`${whole.url}/web/`)).ok, 20_000);
-  await vi.waitUntil(
-    async () => (await client.map()).arrows.some(({ caller }) => caller === 'default/gateway'),
-    20_000,
-  );
-  client.close();
-});
-afterAll(async () => {
-  await whole.stop();
-  web.close();
-  collector.stop();
-  rmSync(folder, { recursive: true });
-});
 
 it('honours the sampling decision only of callers with a token', async () => {
   const [stranger, known] = [traceOf('a'), traceOf('b')];

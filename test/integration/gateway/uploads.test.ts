@@ -2,32 +2,17 @@
 import { once } from 'node:events';
 import { createServer as createHttpServer, request as send, type ClientRequest, type IncomingMessage } from 'node:http';
 import { connect as speakHttp2 } from 'node:http2';
-import { type AddressInfo, createServer, connect, type Server, type Socket } from 'node:net';
+import { createServer, connect, type Server, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
-const closing: (() => void)[] = [];
-
-afterEach(() => {
-  for (const close of closing.splice(0).reverse()) close();
-});
-
 async function gatewayTo(server: Server, options: Omit<TestGatewayOptions, 'ports'> = {}): Promise<TestGateway> {
-  const sockets = new Set<Socket>();
-  server.on('connection', (socket: Socket) => sockets.add(socket.on('error', () => undefined)));
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const gateway = await TestGateway.start({ ports: [(server.address() as AddressInfo).port], ...options });
-  closing.push(
-    () => server.close(),
-    () => {
-      for (const socket of sockets) socket.destroy();
-    },
-    () => gateway.stop(),
-  );
-  return gateway;
+  server.on('connection', (socket: Socket) => socket.on('error', () => undefined));
+  return TestGateway.start({ ports: [await listen(server)], ...options });
 }
 
 /** An instance that sends these bytes when it has seen the end of a head, and leaves the rest unread. */
@@ -42,7 +27,7 @@ function answersAtOnce(response: string, closes: boolean): Server {
 
 function upload({ port }: TestGateway): ClientRequest {
   const call = send({ port, path: '/greeter/', method: 'POST' }).on('error', () => undefined);
-  closing.push(() => call.destroy());
+  cleanUp(() => call.destroy());
   return call;
 }
 
@@ -127,7 +112,7 @@ describe('an upload through the gateway', () => {
     });
     const { port } = await gatewayTo(instance);
     const socket = connect(port, '127.0.0.1').pause();
-    closing.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     socket.write('POST /greeter/ HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 10000000\r\n\r\n');
     // The caller reads no response before it has sent everything.
     for (let i = 0; i < 10; i++) await new Promise((resolve) => socket.write(Buffer.alloc(1_000_000), resolve));
@@ -137,7 +122,7 @@ describe('an upload through the gateway', () => {
   it('receives a gateway rejection before it is complete', async () => {
     const gateway = await gatewayTo(createHttpServer());
     const socket = connect(gateway.port, '127.0.0.1').pause();
-    closing.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     socket.write('POST /greeter/ HTTP/1.1\r\nHost: a\r\nRollcall-Token: guessed\r\nContent-Length: 1000000000\r\n\r\n');
     // The caller sends this much before it reads the response.
     for (let i = 0; i < 10; i++) await new Promise((resolve) => socket.write(Buffer.alloc(1_000_000), resolve));
@@ -208,7 +193,7 @@ describe('a request that offers an HTTP version upgrade', () => {
     });
     const { port } = await gatewayTo(instance);
     const socket = connect(port, '127.0.0.1');
-    closing.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     const offer = 'Connection: Upgrade, HTTP2-Settings, close\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQ';
     socket.write(`POST ${path} HTTP/1.1\r\nHost: a\r\n${offer}\r\nContent-Length: 8\r\n\r\nthe `);
     socket.write('body');
@@ -229,7 +214,7 @@ describe('a protocol upgrade', () => {
     });
     const { port, server } = await gatewayTo(instance);
     const socket = connect(port, '127.0.0.1');
-    closing.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     const head =
       'POST /greeter/exec HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: tcp\r\nContent-Length: 8\r\n\r\n';
     socket.write(`${head}the `);

@@ -4,7 +4,7 @@ import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
 import { detailsOf, drainedStream, Harness } from '../../kit/doubles/grpc-harness.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 
 const { BackupRequest, BackupResponse } = rollcall.v1;
 const partBytes = 256 * 1024;
@@ -72,7 +72,7 @@ it('parts are produced only as the client reads, and stop when it disconnects', 
   // Production stops once the buffers are full.
   while (made !== before) {
     before = made;
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(100);
   }
   expect(made).toBeLessThan(100);
   stream.cancel();

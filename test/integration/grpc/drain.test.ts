@@ -4,7 +4,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { detailsOf, drainedStream, failureOf, Harness, registerBytes } from '../../kit/doubles/grpc-harness.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 
@@ -81,7 +81,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     const call = harness.client().registry('Register', registerBytes('slow'));
     await until(() => harness.registry.callers.length === 1, 'the call is there');
     const drained = harness.server.drain(3_600_000);
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    await sleep(500);
     release();
     expect(v1.RegisterResponse.decode(await call).leaseId).toBe(7_000);
     await drained;

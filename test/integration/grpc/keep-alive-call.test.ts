@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -88,7 +89,7 @@ describe('a KeepAlive stream', () => {
     ask(stream, 2);
     await until(() => releases.length === 2, 'the second batch is asked');
     releases[1]?.();
-    await new Promise((resolve) => setImmediate(resolve));
+    await nextTurn();
     releases[0]?.();
     stream.end();
     expect(idsIn((await drainedStream(stream)).messages)).toEqual([[1], [2]]);
@@ -113,7 +114,7 @@ describe('a KeepAlive stream', () => {
     stream.end();
     const asked = (): number => harness.registry.renewBatches.flat().length;
     await until(() => asked() >= unansweredMax, 'the bound is reached');
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect(asked()).toBe(unansweredMax);
     harness.registry.before = async () => undefined;
     for (const release of releases) release();
@@ -134,7 +135,7 @@ describe('a KeepAlive stream', () => {
     stream.end();
     const read = (): number => harness.registry.keepAlivesRead;
     await until(() => read() >= unansweredMax, 'the bound is reached');
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect(read()).toBe(unansweredMax);
     release();
     expect(idsIn((await result).messages).flat()).toEqual(Array.from({ length: 500 }, (_, i) => i + 1));

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
@@ -179,7 +180,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
     const peer = await rawSocket();
     for (const byte of clientHello) {
       peer.socket.write(Buffer.from([byte]));
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextTurn();
     }
     await until(() => framesIn(peer.received).some(({ type }) => type === 4), "the server's settings");
     timeout.advance(123);

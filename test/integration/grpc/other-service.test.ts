@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access, type AccessDenial } from '../../../src/registry/auth/access.ts';
 import type { RollcallError } from '../../../src/domain/errors.ts';
@@ -20,6 +20,7 @@ import {
 import { detailsOf, drainedStream, failureOf, RawClient, RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 
 const say = 'shop.v1.Echo/Say';
 const listen = 'shop.v1.Echo/Listen';
@@ -53,11 +54,6 @@ function echoService(access: Access, context: CallContext): GrpcService {
     streams: [streams],
   };
 }
-
-const closing: (() => void)[] = [];
-afterEach(() => {
-  for (const close of closing.splice(0)) close();
-});
 
 /** A member whose clients name themselves by their token. `web` may read `default/web`, and nobody may do more. */
 function setUp(change: (service: GrpcService) => GrpcService = (service) => service) {
@@ -93,7 +89,7 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
   const connect = async (): Promise<RawClient> => {
     const port = await server.listen('127.0.0.1', 0);
     const client = new RawClient(new Client(`127.0.0.1:${port}`, credentials.createInsecure()));
-    closing.push(() => client.grpc.close());
+    cleanUp(() => client.grpc.close());
     return client;
   };
   return { apply, connect, observer, refusals: rejections, server };

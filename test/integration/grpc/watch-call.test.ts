@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
@@ -5,7 +6,7 @@ import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { EdgeWatchSession } from '../../kit/doubles/edge-registry.ts';
 import { detailsOf, drainedStream, Harness } from '../../kit/doubles/grpc-harness.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 
 const v1 = rollcall.v1;
@@ -69,7 +70,7 @@ describe('a Watch stream', () => {
     stream.end();
     await until(() => received.length === 1, 'the snapshot');
     const session = await firstSession();
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect(session.closed).toBe(false);
     session.send({ watchId: 7, kind: 2 });
     await until(() => received.length === 2, 'a delta behind the half-close');
@@ -113,7 +114,7 @@ describe('a Watch stream', () => {
     const stream = harness.client().bidi('Watch');
     const result = drainedStream(stream);
     const session = await firstSession();
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect(session.closed).toBe(false);
     stream.end();
     expect(await result).toEqual({ messages: [], error: undefined });
@@ -180,7 +181,7 @@ describe('a watcher that does not read', () => {
     let seen = -1;
     for (let still = 0; still < 30; still = seen === sent ? still + 1 : 0) {
       seen = sent;
-      await new Promise((resolve) => setTimeout(resolve, 2));
+      await sleep(2);
     }
     expect(sent).toBeLessThan(total);
     expect(sentInOneGo * batchBytes).toBeLessThan(watchQueueBytesMax + 2 * batchBytes);

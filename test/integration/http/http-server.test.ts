@@ -1,6 +1,7 @@
 import { request as httpRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -214,7 +215,7 @@ describe('the HTTP port', () => {
     text = () => new Promise((resolve) => (release = resolve));
     const responses = Promise.all([ask('/metrics'), ask('/metrics'), ask('/metrics')]);
     await until(() => scrapes === 1, 'the scrape has begun');
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
     release('x 1\n');
     text = async () => 'y 1\n';
     const bodies = (await responses).map(({ body }) => body);

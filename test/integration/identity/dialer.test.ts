@@ -1,18 +1,17 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { createServer } from 'node:net';
+import { expect, it } from 'vitest';
 import { Dialer } from '../../../src/identity/relay/dialer.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 it.runIf(process.platform === 'linux')(
   'reuses its ports after a while, unless another socket has taken one',
   async () => {
-    const server = createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1');
-    onTestFinished(() => void server.close());
-    await once(server, 'listening');
+    const port = await listen(createServer((socket) => socket.on('error', () => undefined)));
     const clock = new ManualClock();
     const dialer = new Dialer(clock);
-    const options = { host: '127.0.0.1', port: (server.address() as AddressInfo).port, localAddress: '127.0.0.5' };
+    const options = { host: '127.0.0.1', port, localAddress: '127.0.0.5' };
     const dial = async (): Promise<number> => {
       const socket = await dialer.connect(options);
       const { localAddress, localPort = 0 } = socket;
@@ -24,9 +23,7 @@ it.runIf(process.platform === 'linux')(
     const first = await dial();
     clock.advance(1_500);
     expect(await dial()).toBe(first);
-    const other = createServer().listen(first, '127.0.0.5');
-    onTestFinished(() => void other.close());
-    await once(other, 'listening');
+    await listen(createServer(), first, '127.0.0.5');
     clock.advance(1_500);
     expect(await dial()).not.toBe(first);
   },

@@ -1,6 +1,7 @@
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { claimPort } from '../../../src/identity/relay/port-claim.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 
 it('keeps a port from other services until the last instance that shares it has ended', async () => {
   const [port = 0] = await freePorts(1);
@@ -11,7 +12,7 @@ it('keeps a port from other services until the last instance that shares it has 
   await expect(claimByOther()).rejects.toThrow('the relay of "default/tax" already passes');
 
   endFirst();
-  await vi.waitFor(() => expect(claimByOther()).rejects.toThrow('"default/tax"'), { timeout: 10_000 });
+  await eventually(() => expect(claimByOther()).rejects.toThrow('"default/tax"'));
 
   endSecond();
   await claimByOther();

@@ -1,10 +1,10 @@
 import { createServer as createHttpServer, type RequestListener } from 'node:http';
 import { constants, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
-import { type AddressInfo, createServer, isIP, type Server as NetServer, Socket } from 'node:net';
+import { createServer, isIP, type Server as NetServer, Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { assertEqual } from '../../../src/base/assert.ts';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -13,7 +13,10 @@ import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.t
 import type { LookUp } from '../../../src/core/transport/shared-lookups.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 
 const { CheckFailure } = rollcall.v1;
 const passes = { failure: CheckFailure.CHECK_FAILURE_UNSPECIFIED };
@@ -37,7 +40,6 @@ const names = (...addresses: readonly string[]): Pick<ProberOptions, 'lookUp'> =
 });
 const failing = (code: string): Error => Object.assign(new Error(code), { code });
 
-const closing: (() => unknown)[] = [];
 const open = new Set<Socket>();
 let certificate = { cert: '', key: '' };
 
@@ -48,26 +50,21 @@ beforeAll(async () => {
   certificate = { cert: issued.certificate, key: issued.key };
 });
 
-afterEach(async () => {
-  // Each probe closes its socket, whatever the server does.
-  await vi.waitFor(() => assertEqual(open.size, 0, 'open sockets'), 10_000);
-  for (const close of closing.splice(0)) await close();
-});
+// Each probe closes its socket, whatever the server does.
+afterEach(() => eventually(() => assertEqual(open.size, 0, 'open sockets')));
 
-async function listen(server: NetServer): Promise<number> {
+function serve(server: NetServer): Promise<number> {
   server.on('connection', (socket: Socket) => {
     open.add(socket);
     socket.on('error', () => undefined).on('close', () => open.delete(socket));
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  closing.push(() => server.close());
-  return (server.address() as AddressInfo).port;
+  return listen(server);
 }
 
 /** Listens on a port and passes each connection to `onSocket`. */
 const port = (onSocket: (socket: Socket) => void): Promise<number> =>
-  listen(createServer((socket) => onSocket(socket.resume())));
-const http = (respond: RequestListener): Promise<number> => listen(createHttpServer(respond));
+  serve(createServer((socket) => onSocket(socket.resume())));
+const http = (respond: RequestListener): Promise<number> => serve(createHttpServer(respond));
 
 function prober(options: Partial<ProberOptions> = {}): Prober {
   return new Prober({ listeners: () => [], allowsLoopback: true, networks: [], ...options });
@@ -86,7 +83,6 @@ describe('a probe over TCP', () => {
   it('reports why the connection failed', async () => {
     expect(await probe({ kind: 'tcp', port: await closedPort() })).toEqual(refused);
     const off = await QuietPort.off();
-    closing.push(() => off.stop());
     const offPort = Number(off.address.split(':')[1]);
     expect(await probe({ kind: 'tcp', port: offPort, timeoutMs: shortMs })).toEqual(timeout);
   });
@@ -245,7 +241,7 @@ describe('a probe over TLS', () => {
       asked.push(name);
       done(null);
     };
-    const at = await listen(createHttpsServer({ ...certificate, SNICallback }, (_, response) => response.end()));
+    const at = await serve(createHttpsServer({ ...certificate, SNICallback }, (_, response) => response.end()));
     const shop = { kind: 'http', port: at, tls: true, host: 'shop.example' } as const;
     expect(await probe(shop)).toEqual(passes);
     expect(await probe({ ...shop, tlsName: 'cart.example' })).toEqual(passes);
@@ -253,7 +249,7 @@ describe('a probe over TLS', () => {
   });
 
   it('passes with any certificate', async () => {
-    const at = await listen(createHttpsServer(certificate, (_request, response) => response.end()));
+    const at = await serve(createHttpsServer(certificate, (_request, response) => response.end()));
     expect(await probe({ kind: 'http', port: at, tls: true })).toEqual(passes);
   });
 
@@ -264,7 +260,7 @@ describe('a probe over TLS', () => {
     expect(await probe({ kind: 'http', port: closing, tls: true })).toEqual(tlsFails);
     const strict = createTlsServer({ ...certificate, requestCert: true, rejectUnauthorized: true });
     strict.on('tlsClientError', () => undefined);
-    expect(await probe({ kind: 'http', port: await listen(strict), tls: true })).toEqual(tlsFails);
+    expect(await probe({ kind: 'http', port: await serve(strict), tls: true })).toEqual(tlsFails);
   });
 
   it('times out if the server is silent', async () => {
@@ -278,7 +274,7 @@ describe('a probe over TLS', () => {
 async function grpc(health: HealthService | undefined, tls = false): Promise<number> {
   const server = new Server();
   if (health !== undefined) server.addService(health.definition, health.implementation);
-  closing.push(() => server.forceShutdown());
+  cleanUp(() => server.forceShutdown());
   const { cert, key } = certificate;
   const pair = { cert_chain: Buffer.from(cert), private_key: Buffer.from(key) };
   const credentials = tls ? ServerCredentials.createSsl(null, [pair]) : ServerCredentials.createInsecure();
@@ -312,7 +308,7 @@ describe('a probe over gRPC', () => {
       });
     });
     const address = `${'web.'.repeat(50)}example`;
-    const at = await listen(server);
+    const at = await serve(server);
     expect(await probe({ kind: 'grpc', port: at, address }, names('127.0.0.1'))).toEqual(passes);
     const path = '/grpc.health.v1.Health/Check';
     expect(seen).toEqual(['POST', path, `${address}:${at}`, 'application/grpc', 'trailers']);
@@ -346,7 +342,7 @@ describe('a probe over gRPC', () => {
     ];
     for (const respond of responses) {
       const server = createHttp2Server().on('stream', (stream) => respond(stream.on('error', () => undefined)));
-      expect([respond, await probe({ kind: 'grpc', port: await listen(server) })]).toEqual([respond, nonsense]);
+      expect([respond, await probe({ kind: 'grpc', port: await serve(server) })]).toEqual([respond, nonsense]);
     }
   });
 
@@ -362,7 +358,7 @@ describe('a probe over gRPC', () => {
       more();
     });
     expect(await probe({ kind: 'grpc', port: endless })).toEqual(nonsense);
-    const mute = await listen(createHttp2Server().on('stream', (stream) => stream.on('error', () => undefined)));
+    const mute = await serve(createHttp2Server().on('stream', (stream) => stream.on('error', () => undefined)));
     expect(await probe({ kind: 'grpc', port: mute, timeoutMs: shortMs })).toEqual(timeout);
   });
 });

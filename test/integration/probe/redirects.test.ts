@@ -1,11 +1,11 @@
-import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { type ProbeResult, type ProbeTarget, remarks } from '../../../src/registry/health/probe.ts';
 import { failures } from '../../../src/registry/probe/failures.ts';
 import { Prober } from '../../../src/registry/probe/prober.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 const requests: string[] = [];
 /** Responds to `/STATUS?LOCATION`. */
@@ -24,8 +24,7 @@ function probe(path: string, more: Partial<ProbeTarget> = {}): Promise<ProbeResu
   return new Prober({ listeners, allowsLoopback: true, networks: [] }).probe(target);
 }
 
-beforeAll(() => Promise.all([server, member].map((each) => once(each.listen(0, '127.0.0.1'), 'listening'))));
-afterAll(() => [server, member].forEach((each) => each.close()));
+await Promise.all([listen(server), listen(member)]);
 
 it.each([
   ['/302?/200', failures.none, 2],

@@ -1,10 +1,10 @@
 // Tests the generator's input validation and links. `npm run docs:api:check` checks docs/reference/api.md itself.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type Interface, publicFiles, readInterface } from '../../../scripts/generate/docs-api/interface.ts';
 import { renderPage } from '../../../scripts/generate/docs-api/render.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText, root } from '../../kit/project/project.ts';
 
 describe('the API reference', () => {
@@ -53,13 +53,7 @@ describe('the API reference', () => {
 });
 
 describe('the proto reader', () => {
-  let folder: string;
-
-  beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rollcall-docs-api-'));
-  });
-
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = new Scratch().path;
 
   it('gives comments, labels, oneofs and streams', () => {
     writeFileSync(

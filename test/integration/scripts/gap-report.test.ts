@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import {
@@ -10,6 +8,7 @@ import {
   writeResults,
 } from '../../../scripts/bench/failover/gap-report.ts';
 import type { EventKind, GapResult } from '../../../scripts/bench/failover/gap-run.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 function result(kind: EventKind, gaps: readonly number[], breaches: readonly string[] = []): GapResult {
   const others = { fromMs: 0, terms: 1, lateMs: 1, writesPerSecond: 1_000, retries: 3, failed: 1, wholeMs: 900 };
@@ -49,14 +48,10 @@ it('detects results measured with a different setup', () => {
 });
 
 it('keeps the results of earlier runs', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-results-'));
-  try {
-    const file = join(directory, 'results.json');
-    expect(readResults(file)).toEqual([]);
-    const results = [result('term', [7])];
-    writeResults(file, results);
-    expect(readResults(file)).toEqual(results);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const directory = new Scratch().path;
+  const file = join(directory, 'results.json');
+  expect(readResults(file)).toEqual([]);
+  const results = [result('term', [7])];
+  writeResults(file, results);
+  expect(readResults(file)).toEqual(results);
 });

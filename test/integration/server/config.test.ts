@@ -1,5 +1,4 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -7,6 +6,7 @@ import { FileError, formatFileProblem } from '../../../src/base/text/file-text.t
 import { loadConfig, memberConfigOf } from '../../../src/server/config.ts';
 import { parseConfig } from '../../../src/server/config-load.ts';
 import { configKeys } from '../../../src/server/config-schema.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const samples = ['single.yaml', 'three-members/a.yaml', 'three-members/b.yaml', 'three-members/c.yaml'];
@@ -404,17 +404,13 @@ describe('a file', () => {
   });
 
   it('that is binary or too large is rejected', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'rollcall-config-'));
-    try {
-      await writeFile(join(folder, 'large.yaml'), Buffer.alloc(1024 * 1024 + 1, 0x23));
-      await expect(loadConfig('large.yaml', folder)).rejects.toThrow(/at most 1048576 are allowed/);
-      await writeFile(join(folder, 'binary.yaml'), Buffer.from([0, 1, 2, 0xff, 0xfe]));
-      await expect(loadConfig('binary.yaml', folder)).rejects.toThrow(
-        /^binary\.yaml:1: is not text, or is UTF-16 without/,
-      );
-    } finally {
-      await rm(folder, { recursive: true });
-    }
+    const folder = new Scratch().path;
+    await writeFile(join(folder, 'large.yaml'), Buffer.alloc(1024 * 1024 + 1, 0x23));
+    await expect(loadConfig('large.yaml', folder)).rejects.toThrow(/at most 1048576 are allowed/);
+    await writeFile(join(folder, 'binary.yaml'), Buffer.from([0, 1, 2, 0xff, 0xfe]));
+    await expect(loadConfig('binary.yaml', folder)).rejects.toThrow(
+      /^binary\.yaml:1: is not text, or is UTF-16 without/,
+    );
   });
 });
 

@@ -1,11 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import os, { tmpdir } from 'node:os';
+import os from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { memberConfigOf } from '../../../src/server/config.ts';
 import { dataDirectoryOf } from '../../../src/daemon/config/data-directory.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const rest = `memberId: a
 initialMembers: [{ id: a, peer: "127.0.0.1:7411", client: "127.0.0.1:7410" }]
@@ -13,12 +14,10 @@ listen: { client: "127.0.0.1:7410", peer: "127.0.0.1:7411", http: "127.0.0.1:741
 `;
 
 describe('the data directory', () => {
-  const home = mkdtempSync(join(tmpdir(), 'rollcall-home-'));
+  const home = new Scratch().path;
   const environment = { HOME: home, DATA: '/srv/data' };
   const configWith = (directory: string, workingDirectory = '/srv') =>
     memberConfigOf(`dataDirectory: ${directory}\n${rest}`, 'm.yaml', workingDirectory, environment);
-
-  afterAll(() => rmSync(home, { recursive: true }));
 
   it.each([
     ['~/data', join(home, 'data')],

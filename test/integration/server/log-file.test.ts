@@ -1,18 +1,14 @@
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
 import { openLogDestination } from '../../../src/daemon/telemetry/log-destination.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 it('has written a line that waited behind another when it closes', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-log-'));
-  const file = join(directory, 'log');
+  const file = new Scratch().file('log');
   const descriptor = openSync(file, 'w');
-  onTestFinished(() => {
-    closeSync(descriptor);
-    rmSync(directory, { recursive: true });
-  });
+  cleanUp(() => closeSync(descriptor));
   const destination = openLogDestination(descriptor, new ManualClock());
   destination.write('warning\n');
   destination.write('fatal\n');

@@ -1,16 +1,15 @@
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { TlsFiles, validityOf } from '../../../src/server/tls-files.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const nowMs = Date.now();
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-files-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = new Scratch().path;
 const fileOf = (name: string): string => join(directory, name);
 const paths = { certificate: fileOf('member.crt'), key: fileOf('member.key'), memberCa: fileOf('ca.crt') };
 const authority = await createCa('members', nowMs);

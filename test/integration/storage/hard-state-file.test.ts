@@ -5,7 +5,7 @@ import { hardStatePath, openHardState } from '../../../src/core/storage/log/hard
 import type { HardStateRecord } from '../../../src/core/storage/log/hard-state.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
-import { nodeDiskFixture } from '../conformance/fixtures.ts';
+import { nodeDisk } from '../conformance/fixtures.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 
 const slotBytes = 4_096;
@@ -31,8 +31,8 @@ describe('the hard state', () => {
   const now = { term: 7, vote: 'b', boot: 3 };
 
   it('begins with term 0 in a new directory and keeps each record', async () => {
-    const fixture = await nodeDiskFixture();
-    for (const disk of [new MemoryDisk(), fixture.disk]) {
+    const real = await nodeDisk();
+    for (const disk of [new MemoryDisk(), real]) {
       const file = await openHardState(disk, { isNewDirectory: true });
       expect(file.current).toEqual({ term: 0, vote: '', boot: 0 });
       for (const record of [
@@ -52,8 +52,7 @@ describe('the hard state', () => {
         await again.close();
       }
     }
-    expect(fixture.disk).toBeInstanceOf(NodeDisk);
-    await fixture.dispose();
+    expect(real).toBeInstanceOf(NodeDisk);
   });
 
   it('is durable in both slots after a write and after opening', async () => {

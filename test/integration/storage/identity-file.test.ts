@@ -4,7 +4,7 @@ import { StorageError } from '../../../src/domain/errors.ts';
 import { identityPath, openIdentity } from '../../../src/core/storage/directory/identity-file.ts';
 import type { Identity } from '../../../src/core/storage/directory/directory-identity.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
-import { memoryDiskFixture, nodeDiskFixture } from '../conformance/fixtures.ts';
+import { memoryDisk, nodeDisk } from '../conformance/fixtures.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 
 const empty: Identity = {
@@ -28,10 +28,9 @@ async function diskWith(identity: Identity): Promise<MemoryDisk> {
 }
 
 describe('the identity', () => {
-  for (const make of [memoryDiskFixture, nodeDiskFixture]) {
+  for (const make of [memoryDisk, nodeDisk]) {
     it(`is undefined at first, then the last one written: ${make.name}`, async () => {
-      const fixture = await make();
-      const { disk } = fixture;
+      const disk = await make();
       const file = await openIdentity(disk);
       expect(file.current).toBeUndefined();
       for (const identity of [empty, forming, formed]) {
@@ -39,7 +38,6 @@ describe('the identity', () => {
         expect(file.current).toEqual(identity);
         expect((await openIdentity(disk)).current).toEqual(identity);
       }
-      await fixture.dispose();
     });
   }
 

@@ -1,5 +1,4 @@
-import { mkdtemp, rm, truncate } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { assertEqual, must } from '../../../src/base/assert.ts';
@@ -20,6 +19,7 @@ import { segmentNumber, segmentPath } from '../../../src/core/storage/log/segmen
 import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { baseOf, emptyBase, entryAfter, membership, pick } from '../../kit/doubles/log-entries.ts';
 import { corruptionOf, newLogDisk, openLog, pageBytes, segmentBytes } from '../../kit/doubles/log-fixture.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { scale } from '../../kit/support/storage/scale.ts';
 
 /** Size of the page and frame headers in a frame's first page. */
@@ -209,21 +209,17 @@ describe('log corruption', () => {
   });
 
   it('is detected if a real file is truncated anywhere', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'rollcall-damage-'));
-    try {
-      const nodeDisk = await NodeDisk.open(root);
-      await nodeDisk.makeDirectory('log');
-      for (const path of [logCheckpointPath, segmentPath(1), segmentPath(2)]) {
-        await nodeDisk.writeWhole(path, disk.contentOf(path));
-      }
-      const full = segmentBytes;
-      for (let size = full - 512; size >= 0; size -= 512) {
-        await truncate(join(root, segmentPath(2)), size);
-        if (size < pageBytes) continue;
-        expect(await corruptionOf(nodeDisk)).toMatchObject({ file: segmentPath(2) });
-      }
-    } finally {
-      await rm(root, { recursive: true, force: true });
+    const root = new Scratch().path;
+    const nodeDisk = await NodeDisk.open(root);
+    await nodeDisk.makeDirectory('log');
+    for (const path of [logCheckpointPath, segmentPath(1), segmentPath(2)]) {
+      await nodeDisk.writeWhole(path, disk.contentOf(path));
+    }
+    const full = segmentBytes;
+    for (let size = full - 512; size >= 0; size -= 512) {
+      await truncate(join(root, segmentPath(2)), size);
+      if (size < pageBytes) continue;
+      expect(await corruptionOf(nodeDisk)).toMatchObject({ file: segmentPath(2) });
     }
   });
 

@@ -1,18 +1,16 @@
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { lockDirectory } from '../../../src/core/storage/directory/directory-lock.ts';
 import { makeDirectories } from '../../../src/core/storage/disk/make-directories.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 describe('makeDirectories', () => {
   let root: string;
 
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), 'rollcall-directories-'));
+    root = new Scratch().path;
   });
-
-  afterEach(() => rmSync(root, { recursive: true, force: true }));
 
   it('creates missing directories as owner-only, and keeps existing ones', async () => {
     const path = join(root, 'a', 'b', 'c');

@@ -1,7 +1,4 @@
 import { createHash } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Clock, Timer, TimerOptions } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
@@ -9,6 +6,7 @@ import type { HeldRange } from '../../../src/core/state-machine/interfaces.ts';
 import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
 import type { StateSink } from '../../../src/core/storage/state/state-loader.ts';
 import type { StartupCache, StateChange, StateCheckpoint } from '../../../src/core/storage/state/state-store.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 /** A state's records by key. */
 export type Content = ReadonlyMap<string, Buffer>;
@@ -100,13 +98,8 @@ export async function contentOf(batches: AsyncIterable<readonly StateChange[]>):
   return content;
 }
 
-export async function withDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-state-'));
-  try {
-    return await work(directory);
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+export function withDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
+  return work(new Scratch().path);
 }
 
 /** The real clock, counting yields to the event loop. */

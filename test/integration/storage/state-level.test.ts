@@ -1,5 +1,4 @@
-import { cp, mkdir, mkdtemp, open, readdir, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { cp, mkdir, open, readdir, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
@@ -7,6 +6,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { loadState } from '../../../src/core/storage/state/state-loader.ts';
 import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { expectAllCallsRejected, stateStoreSuite } from '../conformance/state-store-suite.ts';
 import type { Content } from './state-fixtures.ts';
 import {
@@ -27,13 +27,9 @@ async function newState(path: string): Promise<void> {
 }
 
 stateStoreSuite('LevelStateStore', async (counting) => {
-  const directory = await mkdtemp(join(tmpdir(), 'rollcall-state-'));
-  const path = join(directory, 'state');
+  const path = new Scratch().file('state');
   await newState(path);
-  return {
-    open: () => LevelStateStore.open(path, counting),
-    dispose: () => rm(directory, { recursive: true, force: true }),
-  };
+  return () => LevelStateStore.open(path, counting);
 });
 
 /** Contents by the index of the flush that wrote them. */

@@ -18,10 +18,7 @@ async function newMedium(): Promise<MemoryStateMedium> {
 
 stateStoreSuite('MemoryStateStore', async (counting) => {
   const medium = await newMedium();
-  return {
-    open: async () => MemoryStateStore.open('memory', medium, counting),
-    dispose: async () => undefined,
-  };
+  return async () => MemoryStateStore.open('memory', medium, counting);
 });
 
 describe('the faults of LevelDB, replayed in memory', () => {

@@ -1,7 +1,6 @@
 // The disk fills just before each write of a compaction or a snapshot. Mounting the small disk needs root.
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -16,6 +15,7 @@ import { baseOf, emptyBase, entriesAfter, membership, pick, shown } from '../../
 import { newLogDisk, openLog, turns } from '../../kit/doubles/log-fixture.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { changesOf, checkpointOf, HashingSink, someContent } from './state-fixtures.ts';
 
 const mayWait = (): boolean => true;
@@ -88,15 +88,12 @@ describe.runIf(await canMakeDisks())('on a real disk', () => {
   });
 
   beforeEach(async () => {
-    root = mkdtempSync(join(tmpdir(), 'rollcall-full-'));
+    root = new Scratch().path;
     waits = 0;
     await makeDisk(root, diskBytes);
   });
 
-  afterEach(async () => {
-    await removeDisk(root);
-    rmSync(root, { recursive: true });
-  });
+  afterEach(() => removeDisk(root));
 
   /** Returns a directory whose disk fills once, at this step of `install`. */
   async function fillingAt(wanted: string) {

@@ -153,5 +153,5 @@ it('finds a new port, which no overview shows, behind a later change', async () 
   await next();
   consul.set('s20', [entry('n1', 'a', '', { Port: 81 })]);
   consul.set('new', [entry('n1', 'a')]);
-  await expect.poll(next, { timeout: 30_000 }).toContain('s20/a tcp://10.0.0.1:81 up');
+  await expect.poll(next).toContain('s20/a tcp://10.0.0.1:81 up');
 });

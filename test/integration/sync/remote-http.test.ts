@@ -1,7 +1,6 @@
 import dns from 'node:dns';
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
+import { connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
@@ -14,6 +13,7 @@ import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { registry, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
 import { serveTls } from '../../kit/support/sync/tls-server.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 const { signal } = new AbortController();
 const call = { path: '/apps', signal };
@@ -80,7 +80,7 @@ describe('a rate limit', () => {
     onTestFinished(() => http.close());
     let outcome: readonly string[] = [];
     void http.text(call).catch(({ message }: Error) => (outcome = [message, ...http.warnings]));
-    await expect.poll(() => (clock.advance(5_000), outcome), { timeout: 30_000 }).toHaveLength(2);
+    await expect.poll(() => (clock.advance(5_000), outcome)).toHaveLength(2);
     expect(outcome.join()).toMatch(new RegExp(`429: attempt ${remoteHttpLimits.attemptsMax};.* has slowed`));
     clock.advance(2 * throttleTimes.halfLifeMs);
     expect(http.warnings).toEqual([]);
@@ -120,9 +120,7 @@ it('checks the certificate against `serverName`, also through a proxy', async ()
     socket.write('HTTP/1.1 200 OK\r\n\r\n');
     pipeline(socket, connect(Number(new URL(url).port), '127.0.0.1'), socket, () => undefined);
   });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void proxy.close());
-  const { port } = proxy.address() as AddressInfo;
+  const port = await listen(proxy);
   expect(await reader(url, { ...fields, proxy: `http://127.0.0.1:${port}` })()).toBe('all');
   expect(tunnels).toEqual([new URL(url).host]);
 });

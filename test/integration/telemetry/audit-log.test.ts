@@ -1,11 +1,11 @@
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { copyFile, mkdir, readdir, readFile, rename, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { auditLimits, type AuditEvent, AuditLog } from '../../../src/server/telemetry/audit-log.ts';
 import { firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const change: AuditEvent = {
   actor: 'cert:operator',
@@ -24,15 +24,12 @@ let failures: string[] = [];
 let log: AuditLog;
 
 beforeEach(async () => {
-  file = join(await mkdtemp(join(tmpdir(), 'rollcall-audit-')), 'audit.log');
+  file = new Scratch().file('audit.log');
   clock = new ManualClock();
   failures = [];
   log = logAt(file);
 });
-afterEach(async () => {
-  await log.close();
-  await rm(dirname(file), { recursive: true });
-});
+afterEach(() => log.close());
 
 function logAt(path: string): AuditLog {
   return new AuditLog({ file: path, maxBytes, clock, onFailed: ({ message }) => failures.push(message) });

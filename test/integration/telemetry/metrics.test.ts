@@ -13,7 +13,7 @@ import { diskWriteRecorder, measuredDisk } from '../../../src/server/telemetry/m
 import { loopResolutionMs, MemberMetrics } from '../../../src/server/telemetry/metrics.ts';
 import { countReplicaEvent } from '../../../src/server/telemetry/replica-metrics.ts';
 import { sampleStatus } from '../../kit/doubles/grpc-harness.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 
 let metrics: MemberMetrics;
 let lines: Record<string, unknown>[];
@@ -293,7 +293,7 @@ describe('LoopMonitor', () => {
     const clock = new SystemClock();
     const monitor = new LoopMonitor({ metrics, logger, clock, slowMs: 80 });
     try {
-      await new Promise((resolve) => setTimeout(resolve, 2 * loopResolutionMs));
+      await sleep(2 * loopResolutionMs);
       const untilMs = performance.now() + 2 * loopResolutionMs;
       while (performance.now() < untilMs);
       await until(() => lines.length > 0, 'the delay is logged');

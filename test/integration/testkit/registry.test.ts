@@ -6,18 +6,15 @@ import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { newClient } from '../../kit/support/client/new-client.ts';
 
 const lifetime = { ttlMs: 60_000 };
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
 
 describe('an in-process test registry', () => {
   let registry: TestRegistry;
-  const clients: RollcallClient[] = [];
-  const clientOf = (options: ClientOptions = {}): RollcallClient => {
-    const client = new RollcallClient({ servers: registry.address, ...options });
-    clients.push(client);
-    return client;
-  };
+  const clientOf = (options: ClientOptions = {}): RollcallClient =>
+    newClient({ servers: registry.address, ...options });
 
   beforeAll(async () => {
     registry = await startRegistry();
@@ -25,7 +22,6 @@ describe('an in-process test registry', () => {
   afterEach(() => {
     registry.reconnect();
     registry.resume();
-    for (const client of clients.splice(0)) client.close();
   });
   afterAll(() => registry.stop());
 

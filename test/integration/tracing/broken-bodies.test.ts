@@ -1,11 +1,12 @@
 // How the library and the gateway count responses whose bodies do not end normally.
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
-import { startGateway } from '../gateway/whole-gateway.ts';
 
 interface Call {
   readonly received: Response;
@@ -31,26 +32,21 @@ const services = Object.keys(endings);
 
 async function start() {
   const collector = await Collector.start();
-  const gateway = await startGateway({
+  const cluster = await startCluster();
+  const settings = {
     anonymous: true,
     services: Object.fromEntries(services.map((service) => [service, {}])),
     tracing: { endpoint: collector.url, samplePercent: 100 },
-  });
+  };
+  const gateway = await startGateway(cluster.servers, settings);
   const web = createServer(({ url }, response) => {
     response.writeHead(url === '/broken-500' ? 500 : 200, url === '/broken-length' ? { 'content-length': 99 } : {});
     response.write('part');
   });
-  const client = new RollcallClient({ servers: gateway.registry });
-  onTestFinished(async () => {
-    client.close();
-    await gateway.stop();
-    web.close().closeAllConnections();
-    collector.stop();
-  });
-  await once(web.listen(0, '127.0.0.1'), 'listening');
-  const { address, port } = web.address() as AddressInfo;
+  const client = cluster.client();
+  const port = await listen(web);
   for (const service of services) {
-    const instance = { service, id: 'a', endpoints: [{ name: 'main', protocol: 'http', address, port }] };
+    const instance = { service, id: 'a', endpoints: [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }] };
     await client.register({ instance, lifetime: { persistent: true } });
   }
   return { client, collector, url: gateway.url, web };
@@ -64,11 +60,11 @@ it.each(['library', 'gateway'])('the %s counts only a broken body as an error', 
     const caller = new AbortController();
     const { signal } = caller;
     const arrival = once(web, 'request');
-    const received = await vi.waitUntil(async () => {
+    const received = await until(async () => {
       if (via === 'library') return client.fetch(service, `/${service}`, { signal });
       const response = await fetch(`${url}/${service}/${service}`, { signal });
       return response.status !== 503 && response;
-    }, 20_000);
+    });
     kept.push(received);
     await end({ received, caller, sent: (await arrival)[1] as ServerResponse });
     if (service.startsWith('broken')) await expect(received.text()).rejects.toThrow('terminated');
@@ -77,19 +73,16 @@ it.each(['library', 'gateway'])('the %s counts only a broken body as an error', 
   for (const service of services.toReversed()) {
     // The gateway counts a call at its end.
     if (via === 'gateway' && service === 'endless') continue;
-    const figures = await vi.waitUntil(
-      async () => (await client.callStats({ service })).recent?.instances.find(({ id }) => id === 'a'),
-      30_000,
+    const figures = await until(async () =>
+      (await client.callStats({ service })).recent?.instances.find(({ id }) => id === 'a'),
     );
     const isBroken = service.startsWith('broken');
     // A report between the headers and the break has the call as a success.
     const calls = isBroken ? 1 + figures.timedCalls : 1;
     expect({ service, ...figures }).toMatchObject({ service, calls, errors: isBroken ? 1 : 0 });
     if (via === 'library') continue;
-    const span = await vi.waitUntil(
-      () =>
-        collector.spans.find(({ attributes, name }) => name.includes(service) && attributes['rollcall.instance.id']),
-      30_000,
+    const span = await until(() =>
+      collector.spans.find(({ attributes, name }) => name.includes(service) && attributes['rollcall.instance.id']),
     );
     expect([service, 'error.type' in span.attributes]).toEqual([service, isBroken]);
   }

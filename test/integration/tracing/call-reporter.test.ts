@@ -1,13 +1,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { RequestOf } from '../../../src/client/calls/answers.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import { CallReporter } from '../../../src/client/tracing/call-reporter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { startRegistry } from '../../../src/testkit/index.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 
 const { callReportMsMax, callReportMsMin, firstCallReportMs, watchesMax } = clientLimits;
 
@@ -142,24 +143,21 @@ it.each(['', 'Web', 'a/b/c'])('rejects the name "%s"', (serviceName) => {
 });
 
 it('a client with reportCalls: false appears on the map without a name or statistics', async () => {
-  const registry = await startRegistry();
-  const quiet = new RollcallClient({ servers: registry.address, serviceName: 'quiet', reportCalls: false });
-  const later = new RollcallClient({ servers: registry.address, serviceName: 'later' });
-  onTestFinished(() => (quiet.close(), later.close(), registry.stop()));
+  const cluster = await startCluster();
+  const quiet = cluster.client({ serviceName: 'quiet', reportCalls: false });
+  const later = cluster.client({ serviceName: 'later' });
   await quiet.resolver('pay').ready();
   later.resolver('pay');
   // A report of the first client would have come before that of the second.
-  await vi.waitUntil(async () => (await later.map()).arrows.some(({ caller }) => caller === 'default/later'), 20_000);
+  await cluster.clock.advanceUntil(async () =>
+    expect((await later.map()).arrows.map(({ caller }) => caller)).toContain('default/later'),
+  );
   expect((await later.map()).arrows).toMatchObject([{ reporting: 1 }, { identity: 'anonymous', reporting: 0 }]);
 });
 
 it('counts an early cancellation only at an instance that responds to nothing', async () => {
-  const registry = await startRegistry();
-  const client = new RollcallClient({ servers: registry.address });
-  onTestFinished(async () => {
-    client.close();
-    await registry.stop();
-  });
+  const cluster = await startCluster();
+  const client = cluster.client();
   const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
   await client.register({ instance: { service: 'web', id: 'a', endpoints }, lifetime: { persistent: true } });
   const resolver = client.resolver('web');
@@ -169,15 +167,15 @@ it('counts an early cancellation only at an instance that responds to nothing', 
     resolver.pick().done();
   }
   const figures = async () => (await client.callStats({ service: 'web' })).recent?.instances[0];
-  expect(await vi.waitUntil(figures, 30_000)).toMatchObject({ calls: 4, errors: 2, timedCalls: 2 });
+  await cluster.clock.advanceUntil(async () => expect(await figures()).toBeDefined());
+  expect(await figures()).toMatchObject({ calls: 4, errors: 2, timedCalls: 2 });
 });
 
 it('reports the remaining calls when the client closes, also those of a closed resolver', async () => {
-  const registry = await startRegistry();
-  const reader = new RollcallClient({ servers: registry.address });
+  const cluster = await startCluster();
+  const reader = cluster.client();
   // On this clock, no regular report is ever due.
-  const client = new RollcallClient({ servers: registry.address, clock: new ManualClock() });
-  onTestFinished(() => (client.close(), reader.close(), registry.stop()));
+  const client = cluster.client({ clock: new ManualClock() });
   const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
   await reader.register({ instance: { service: 'web', id: 'a', endpoints }, lifetime: { persistent: true } });
   const resolver = client.resolver('web');
@@ -186,5 +184,5 @@ it('reports the remaining calls when the client closes, also those of a closed r
   resolver.close();
   client.close();
   const figures = async () => (await reader.callStats({ service: 'web' })).recent?.instances[0];
-  expect(await vi.waitUntil(figures, 30_000)).toMatchObject({ id: 'a', calls: 3 });
+  expect(await until(figures)).toMatchObject({ id: 'a', calls: 3 });
 });

@@ -1,26 +1,23 @@
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it, vi } from 'vitest';
 import { register } from '../../../src/client/grpc.ts';
 import { CallMeter } from '../../../src/client/tracing/call-meter.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 import { Greeter, GreeterClient } from '../client/greeters.ts';
-import { startGateway } from '../gateway/whole-gateway.ts';
 
 it('fetch, gRPC channels and the gateway report their instances with latency and client errors', async () => {
   const rejected = vi.spyOn(CallMeter.prototype, 'rejected');
-  onTestFinished(() => rejected.mockRestore());
-  const { registry, stop, url } = await startGateway({ anonymous: true, services: { proxied: {} } });
-  const client = new RollcallClient({ servers: registry });
-  const web = createServer(({ url: path }, response) => response.writeHead(Number(path?.slice(1)) || 200).end());
-  await once(web.listen(0, '127.0.0.1'), 'listening');
+  const cluster = await startCluster();
+  const client = cluster.client();
+  const { url } = await startGateway(cluster.servers, { anonymous: true, services: { proxied: {} } });
+  const port = await serveHttp(({ url: path }, response) => response.writeHead(Number(path?.slice(1)) || 200).end());
   const greeter = await Greeter.start('greeter', {});
   register(grpc, client);
   const channel = new GreeterClient('rollcall:///greeter', {});
-  onTestFinished(() => (channel.close(), client.close(), greeter.kill(), web.close().closeAllConnections(), stop()));
-  const http = { protocol: 'http', port: (web.address() as AddressInfo).port };
+  const http = { protocol: 'http', port };
   const services = { fetched: http, proxied: http, greeter: { protocol: 'grpc', port: greeter.port } };
   for (const [service, endpoint] of Object.entries(services)) {
     const endpoints = [{ name: 'main', address: '127.0.0.1', ...endpoint }];
@@ -29,19 +26,16 @@ it('fetch, gRPC channels and the gateway report their instances with latency and
       lifetime: { persistent: true },
     });
   }
-  await vi.waitFor(
-    async () => {
-      await (await client.fetch('fetched', '/')).text();
-      await (await fetch(`${url}/proxied/`)).text();
-      await channel.hello();
-      for (const service of Object.keys(services)) {
-        const { recent } = await client.callStats({ service });
-        expect(recent?.instances).toMatchObject([{ id: `${service}-1`, version: 'v1' }]);
-        expect(recent?.instances[0]?.medianUs).toBeGreaterThan(0);
-      }
-    },
-    { timeout: 25_000, interval: 200 },
-  );
+  await eventually(async () => {
+    await (await client.fetch('fetched', '/')).text();
+    await (await fetch(`${url}/proxied/`)).text();
+    await channel.hello();
+    for (const service of Object.keys(services)) {
+      const { recent } = await client.callStats({ service });
+      expect(recent?.instances).toMatchObject([{ id: `${service}-1`, version: 'v1' }]);
+      expect(recent?.instances[0]?.medianUs).toBeGreaterThan(0);
+    }
+  });
   for (const status of [404, 500]) {
     await (await client.fetch('fetched', `/${status}`)).text();
     await (await fetch(`${url}/proxied/${status}`)).text();
@@ -56,14 +50,14 @@ it('fetch, gRPC channels and the gateway report their instances with latency and
 });
 
 it('the gateway counts a call whose conditions match no instance as an error', async () => {
-  const { registry, stop, url } = await startGateway({ anonymous: true, services: { db: {} } });
-  const client = new RollcallClient({ servers: registry });
-  onTestFinished(() => (client.close(), stop()));
+  const cluster = await startCluster();
+  const client = cluster.client();
+  const { url } = await startGateway(cluster.servers, { anonymous: true, services: { db: {} } });
   const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
   await client.register({ instance: { service: 'db', id: 'replica', endpoints }, lifetime: { persistent: true } });
   const response = await fetch(`${url}/invoke?name=db&tag=primary`);
   expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('in this way')]);
-  await expect
-    .poll(async () => (await client.callStats({ service: 'db' })).recent?.total, { timeout: 25_000 })
-    .toMatchObject({ calls: 1, errors: 1 });
+  await eventually(async () =>
+    expect((await client.callStats({ service: 'db' })).recent?.total).toMatchObject({ calls: 1, errors: 1 }),
+  );
 });

@@ -13,7 +13,6 @@ const unsampled = sampled.replace(/1$/, '0');
 
 async function open(given: Partial<TracingSettings> = {}) {
   const collector = await Collector.start();
-  onTestFinished(() => collector.stop());
   const clock = new ManualClock();
   const dropped = { rate: 0, queue: 0, collector: 0 };
   const failures: string[] = [];

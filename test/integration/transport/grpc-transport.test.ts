@@ -3,42 +3,34 @@ import { createHash } from 'node:crypto';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect, createServer, type Socket } from 'node:net';
 import { Client, type ClientDuplexStream, credentials, type Metadata, type StatusObject, status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { GrpcTransport } from '../../../src/core/transport/grpc-transport.ts';
 import { encodeBatchHead, encodeItems, type PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
 import { asBuffer, identityHeader, peerService } from '../../../src/core/transport/peer-service.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
 import { identityOf, Member, type MemberOptions, peerOf } from '../../kit/support/transport/member.ts';
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { Relay } from './relay.ts';
 import { grpcRig, type TransportRig } from '../../kit/support/transport/rigs.ts';
-import { closedPort } from '../../kit/fixtures/free-ports.ts';
 
 /** Random-looking bytes, the same in every run. */
 const noise = createHash('shake128', { outputLength: 50_000 }).digest();
 
 let rig: TransportRig = grpcRig();
-let members: Member[] = [];
-let ends: (() => void)[] = [];
 
 beforeEach(() => {
   rig = grpcRig();
-  members = [];
-  ends = [];
-});
-
-afterEach(async () => {
-  for (const end of ends) end();
-  await Promise.all(members.map((member) => member.transport.stop(0)));
 });
 
 async function member(name: string, options: MemberOptions = {}): Promise<Member> {
   const made = new Member(rig, name, options);
-  members.push(made);
+  cleanUp(() => made.transport.stop(0));
   return made.start();
 }
 
@@ -80,7 +72,7 @@ class RawStream {
     this.call.on('error', () => {});
     this.call.on('status', (ended: StatusObject) => (this.status = ended));
     this.call.resume();
-    ends.push(() => {
+    cleanUp(() => {
       this.call.cancel();
       client.close();
     });
@@ -228,7 +220,7 @@ describe('the peer port', () => {
     b.join([a]);
     await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
     const socket = connect(b.port, '127.0.0.1');
-    ends.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     let closed = false;
     socket.on('close', () => (closed = true));
     socket.on('error', () => {});
@@ -247,13 +239,13 @@ describe('the peer port', () => {
   it('rejects unknown methods and non-gRPC requests', async () => {
     const b = await formed();
     const client = new Client(`127.0.0.1:${b.port}`, credentials.createInsecure());
-    ends.push(() => client.close());
+    cleanUp(() => client.close());
     const error = await new Promise<{ code?: number } | null>((resolve) => {
       client.makeUnaryRequest('/rollcall.raft.v1.Peer/Nothing', asBuffer, asBuffer, new Uint8Array(1), resolve);
     });
     expect(error?.code).toBe(status.UNIMPLEMENTED);
     const session = connectHttp2(`http://127.0.0.1:${b.port}`);
-    ends.push(() => session.destroy());
+    cleanUp(() => session.destroy());
     session.on('error', () => {});
     const request = session.request({
       ':path': peerService.messages.path,
@@ -272,7 +264,7 @@ describe('the peer port', () => {
     let open = 0;
     const dial = (): Socket => {
       const socket = connect(b.port, '127.0.0.1');
-      ends.push(() => socket.destroy());
+      cleanUp(() => socket.destroy());
       socket.on('connect', () => (open += 1));
       socket.on('close', () => (open -= 1));
       socket.on('error', () => {});
@@ -312,7 +304,7 @@ describe('the peer port', () => {
 
 function relayTo(port: number): Promise<Relay> {
   const relay = new Relay(port);
-  ends.push(() => relay.stop());
+  cleanUp(() => relay.stop());
   return relay.start();
 }
 
@@ -371,9 +363,7 @@ describe('a connection', () => {
       socket.on('close', () => (open -= 1));
       socket.resume();
     });
-    const port = await closedPort();
-    await new Promise<void>((resolve) => silent.listen(port, '127.0.0.1', resolve));
-    ends.push(() => silent.close());
+    const port = await listen(silent);
     const a = await member('a', { limits: { connectMsMax: 80 } });
     a.transport.setIdentity(identityOf(a), [{ memberId: 'b', address: `127.0.0.1:${port}`, directoryId: '' }]);
     await rig.until('a few attempts', () => taken >= 3);

@@ -1,11 +1,13 @@
 // What happens to open connections when a member's certificate authorities change.
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { clientUri, memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { type Issued, issue, createCa } from '../../../src/server/certificate-authority.ts';
 import { TlsAcceptor } from '../../../src/daemon/net/tls.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { ReplacedFiles } from '../../kit/support/transport/certificates.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
@@ -22,11 +24,6 @@ const filesOf = async (name: string): Promise<ReplacedFiles> => {
   return new ReplacedFiles({ ...own, memberAuthorities: [old.certificate], clientAuthorities: [old.certificate] });
 };
 
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0)) await cleanup();
-});
-
 /** Connects to a port for clients; resolves when the member has made the handshake. */
 async function portWith(files: ReplacedFiles): Promise<(own?: Issued) => Promise<TLSSocket>> {
   const door = new TlsAcceptor({
@@ -35,15 +32,12 @@ async function portWith(files: ReplacedFiles): Promise<(own?: Issued) => Promise
     protocol: 'h2',
     onConnection: (socket) => socket.on('error', () => undefined).write('taken'),
   });
-  const server = createServer((socket) => door.take(socket)).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  cleanups.push(() => server.close());
-  const { port } = server.address() as AddressInfo;
+  const port = await listen(createServer((socket) => door.take(socket)));
   return async (own) => {
     const options = { host: '127.0.0.1', port, ca: both, ALPNProtocols: ['h2'] };
     const socket = connect(own === undefined ? options : { ...options, cert: own.certificate, key: own.key });
     socket.on('error', () => undefined);
-    cleanups.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     await once(socket, 'data');
     return socket;
   };
@@ -69,7 +63,7 @@ it('members reconnect when a CA is removed, except one whose certificate it issu
   const rig = grpcRig((name) => ({ source: files[name as keyof typeof files], allowsPlaintext: false }));
   const [a, b, late] = [new Member(rig, 'a'), new Member(rig, 'b'), new Member(rig, 'late')];
   const members = [a, b, late];
-  cleanups.push(() => Promise.all(members.map(({ transport }) => transport.stop(0))));
+  cleanUp(() => Promise.all(members.map(({ transport }) => transport.stop(0))));
   await Promise.all(members.map((member) => member.start()));
   for (const member of members) member.join(members.filter((other) => other !== member));
   await rig.until('all to connect', () => members.every(({ connected }) => connected.length === 2));

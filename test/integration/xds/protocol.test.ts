@@ -1,24 +1,14 @@
 // A raw client with Envoy's proto files, against a real member.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { InstanceInput } from '../../../src/client/types.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { type DecodedXdsResponse, XdsClient } from '../../kit/doubles/xds-client.ts';
 
-let registry: TestRegistry;
-let client: RollcallClient;
-
-beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: [registry.address] });
-});
-afterAll(async () => {
-  client.close();
-  await registry.stop();
-});
+const cluster = await startCluster();
+const client = cluster.client();
 
 const endpoints = 'ClusterLoadAssignment';
 
@@ -29,7 +19,7 @@ async function register(service: string, port: number, more: Partial<InstanceInp
 }
 
 function open(isDelta = false): XdsClient {
-  const xds = new XdsClient(registry.address, { isDelta });
+  const xds = new XdsClient(cluster.servers, { isDelta });
   onTestFinished(() => xds.close());
   return xds;
 }

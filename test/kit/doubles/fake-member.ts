@@ -1,6 +1,5 @@
-import { promisify } from 'node:util';
 import type { MethodDefinition, ServerDuplexStream, ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
-import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { Metadata, Server, status } from '@grpc/grpc-js';
 import type { Clock } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { GrpcService } from '../../../src/frontends/grpc/grpc-service.ts';
@@ -10,6 +9,7 @@ import type { MethodName } from '../../../src/client/connection/methods.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
 import { closedPort } from '../fixtures/free-ports.ts';
+import { serveGrpc } from '../support/grpc/serve-grpc.ts';
 
 export const v1 = rollcall.v1;
 export type Stream = ServerDuplexStream<Buffer, Buffer>;
@@ -63,17 +63,16 @@ export class FakeMember {
   readonly #listener: Listener;
   readonly #open = new Set<Stream>();
 
-  /** Listens on a real port. For tests of timing, use `VirtualNetwork.member`. */
+  /** Listens on a real port until the end of its test or file. For tests of timing, use `VirtualNetwork.member`. */
   static async start(behaviour: Behaviour, port = 0): Promise<FakeMember> {
     // With channelz off, forceShutdown of grpc-js leaves connections open.
     const server = new Server();
-    const listener = { address: `127.0.0.1:${port}`, kill: () => server.forceShutdown() };
+    const listener = { address: '', kill: () => server.forceShutdown() };
     const member = new FakeMember(behaviour, new SystemClock(), ({ definition, implementation }) => {
       server.addService(definition, implementation);
       return listener;
     });
-    const bound = await promisify(server.bindAsync.bind(server))(listener.address, ServerCredentials.createInsecure());
-    listener.address = `127.0.0.1:${bound}`;
+    listener.address = `127.0.0.1:${await serveGrpc(server, port)}`;
     return member;
   }
 

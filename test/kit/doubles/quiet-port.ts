@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { Worker } from 'node:worker_threads';
+import { cleanUp } from '../fixtures/cleanup.ts';
 import { closedPort } from '../fixtures/free-ports.ts';
 
 const program = `
@@ -29,6 +30,7 @@ export class QuietPort {
     this.address = `127.0.0.1:${port}`;
     this.#worker = worker;
     this.#halted = halted;
+    cleanUp(() => this.stop());
   }
 
   /** Accepts connections but never responds. */

@@ -1,13 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { commandsToTry } from '../../../../scripts/demo/hints.ts';
 import { defaultHome, type Home, homeAt } from '../../../../scripts/demo/home.ts';
 import { Stage } from '../../../../scripts/demo/stage.ts';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-hints-'));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = new Scratch().path;
 
 function commandsFor(home: Home, isFirstTaken: boolean): readonly string[] {
   return commandsToTry(new Stage({ home, ttlMs: 1_000, onLost: () => undefined }), isFirstTaken);

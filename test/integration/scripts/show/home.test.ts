@@ -1,17 +1,15 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { defaultHome, homeAt, rotateLogs } from '../../../../scripts/demo/home.ts';
 import { loadConfig } from '../../../../src/server/config.ts';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
 
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-home-'));
+  directory = new Scratch().path;
 });
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('defaultHome', () => {
   it('uses the shipped configurations and the documented ports', () => {

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { FleetProcess } from '../../../../scripts/demo/fleet-process.ts';
 import { busyText, nextText } from '../../../../scripts/demo/machine.ts';
 import { FakeMember, v1 } from '../../../kit/doubles/fake-member.ts';
+import { cleanUp } from '../../../kit/fixtures/cleanup.ts';
 import { until } from '../../../kit/fixtures/waiting.ts';
 
 it('reports a busy machine when the load is high, with advice', () => {
@@ -22,15 +23,11 @@ it('a fleet process waits for slow members', async () => {
   });
   const options = { service: 'greeter', id: 'greeter-1', servers: [member.address], ttlMs: 3_000 };
   const service = new FleetProcess({ ...options, onExit: () => undefined });
-  try {
-    await until(() => service.incarnation > 0 || service.failure !== '', 'an answer');
-    expect([service.incarnation, service.failure]).toEqual([9, '']);
-    // It may be killed before its first renewal.
-    expect(service.renewedAtMs).toBeGreaterThan(0);
-  } finally {
-    await service.end('SIGKILL');
-    member.kill();
-  }
+  cleanUp(() => service.end('SIGKILL'));
+  await until(() => service.incarnation > 0 || service.failure !== '', 'an answer');
+  expect([service.incarnation, service.failure]).toEqual([9, '']);
+  // It may be killed before its first renewal.
+  expect(service.renewedAtMs).toBeGreaterThan(0);
 });
 
 it.each([
@@ -46,11 +43,7 @@ it.each([
   });
   const options = { service: 'greeter', id: 'greeter-1', servers: [member.address], ttlMs };
   const service = new FleetProcess({ ...options, onExit: () => undefined });
-  try {
-    await until(() => service.incarnation > 1 || service.failure !== '', 'the end of the lease');
-    expect(service.failure).toMatch(failure);
-  } finally {
-    await service.end('SIGKILL');
-    member.kill();
-  }
+  cleanUp(() => service.end('SIGKILL'));
+  await until(() => service.incarnation > 1 || service.failure !== '', 'the end of the lease');
+  expect(service.failure).toMatch(failure);
 });

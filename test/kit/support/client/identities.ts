@@ -1,10 +1,9 @@
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
 import { createCa, issue, type Issued } from '../../../../src/server/certificate-authority.ts';
 import type { IdentityPaths } from '../../../../src/client/identity/identity-files.ts';
 import { serverNameOf, spiffeIdOf } from '../../../../src/domain/security/spiffe-id.ts';
+import { Scratch } from '../../fixtures/scratch.ts';
 
 const yearMs = 366 * 86_400_000;
 
@@ -44,13 +43,12 @@ export function certificateOf(root: Issued, service: string, state: 'valid' | 'e
 
 /** The identity files of one program, which last as long as the test. */
 export class IdentityDirectory {
-  readonly directory: string = mkdtempSync(join(tmpdir(), 'rollcall-identity-'));
+  readonly directory: string = new Scratch().path;
   readonly paths: IdentityPaths;
 
   constructor() {
     const certificate = join(this.directory, 'identity.pem');
     this.paths = { certificate, key: certificate, roots: join(this.directory, 'roots.pem') };
-    onTestFinished(() => rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 }));
   }
 
   write({ certificate, key }: Issued, ...roots: readonly Issued[]): this {

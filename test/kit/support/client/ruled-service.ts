@@ -1,15 +1,14 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket } from 'node:tls';
-import { promisify } from 'node:util';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { onTestFinished } from 'vitest';
+import { Server } from '@grpc/grpc-js';
 import type { Issued } from '../../../../src/server/certificate-authority.ts';
 import { methods } from '../../../../src/client/connection/methods.ts';
 import { type CallerMode, callerModes } from '../../../../src/domain/security/caller-rule.ts';
 import { spiffeIdIn } from '../../../../src/domain/security/spiffe-id.ts';
 import { type Stream, v1 } from '../../doubles/fake-member.ts';
+import { listen } from '../../fixtures/servers.ts';
 import { until } from '../../fixtures/waiting.ts';
+import { serveGrpc } from '../grpc/serve-grpc.ts';
 import { idOf, nameOf } from './identities.ts';
 
 interface Script {
@@ -33,10 +32,8 @@ export class RuleMember {
     const same = (bytes: Buffer): Buffer => bytes;
     server.register(methods.follow, (stream: Stream) => member.#serve(stream), same, same, 'bidi');
     server.register(methods.watch, () => undefined, same, same, 'bidi');
-    const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure());
-    member.address = `127.0.0.1:${port}`;
+    member.address = `127.0.0.1:${await serveGrpc(server)}`;
     await member.set(script);
-    onTestFinished(() => member.kill());
     return member;
   }
 
@@ -110,12 +107,7 @@ export class TestRelay {
         else pass(socket);
       });
     });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    relay.port = (server.address() as AddressInfo).port;
-    onTestFinished(() => {
-      server.close();
-      for (const socket of relay.open.keys()) socket.destroy();
-    });
+    relay.port = await listen(server);
     return relay;
   }
 }

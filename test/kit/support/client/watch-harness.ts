@@ -1,16 +1,15 @@
-import { RollcallClient } from '../../../../src/client/client.ts';
+import type { RollcallClient } from '../../../../src/client/client.ts';
 import type { WatchBatch } from '../../../../src/client/types.ts';
 import type { Watch } from '../../../../src/client/watch/watch.ts';
 import type { rollcall } from '../../../../src/gen/rollcall.js';
 import type { Behaviour, Stream } from '../../doubles/fake-member.ts';
 import { FakeMember, v1 } from '../../doubles/fake-member.ts';
+import { newClient } from './new-client.ts';
 
 export type Create = rollcall.v1.WatchCreate.$Properties;
 export type Response = rollcall.v1.WatchResponse.$Properties;
 
 export const K = v1.WatchBatchKind;
-export const members: FakeMember[] = [];
-export const clients: RollcallClient[] = [];
 
 /** Responds to each watch with `respond`, which may send any number of messages. */
 export function watches(
@@ -34,22 +33,12 @@ export function watches(
   };
 }
 
-export async function member(...script: Parameters<typeof watches>): Promise<FakeMember> {
-  const started = await FakeMember.start(watches(...script));
-  members.push(started);
-  return started;
+export function member(...script: Parameters<typeof watches>): Promise<FakeMember> {
+  return FakeMember.start(watches(...script));
 }
 
 export function client(...servers: readonly string[]): RollcallClient {
-  const made = new RollcallClient({ spread: false, servers });
-  clients.push(made);
-  return made;
-}
-
-/** To be called after each test. */
-export function endAll(): void {
-  for (const made of clients.splice(0)) made.close();
-  for (const started of members.splice(0)) started.kill();
+  return newClient({ spread: false, servers });
 }
 
 export function put(id: string, revision: number): rollcall.v1.WatchEvent.$Properties {

@@ -1,4 +1,6 @@
 import * as grpc from '@grpc/grpc-js';
+import { cleanUp } from '../../fixtures/cleanup.ts';
+import { serveGrpc } from '../grpc/serve-grpc.ts';
 
 const same = (bytes: Buffer): Buffer => bytes;
 const plain = { requestSerialize: same, requestDeserialize: same, responseSerialize: same, responseDeserialize: same };
@@ -47,10 +49,7 @@ export class ChattyService {
 
   static async start(): Promise<ChattyService> {
     const service = new ChattyService();
-    const credentials = grpc.ServerCredentials.createInsecure();
-    service.port = await new Promise((resolve, reject) => {
-      service.#server.bindAsync('127.0.0.1:0', credentials, (error, port) => (error ? reject(error) : resolve(port)));
-    });
+    service.port = await serveGrpc(service.#server);
     return service;
   }
 
@@ -118,6 +117,7 @@ export class ChattyService {
 export class ChattyClient extends grpc.Client {
   constructor(port: number, options: grpc.ClientOptions = { 'grpc.default_authority': 'greeter' }) {
     super(`127.0.0.1:${port}`, grpc.credentials.createInsecure(), options);
+    cleanUp(() => this.close());
   }
 
   /** Rejects with the ServiceError. */

@@ -1,7 +1,5 @@
 import type { FileRegistry } from '@bufbuild/protobuf';
-import { once } from 'node:events';
 import type { Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { RetryBudget } from '../../../../src/domain/balance/retries.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
@@ -17,6 +15,8 @@ import { GrpcProxy } from '../../../../src/gateway/grpc/grpc-proxy.ts';
 import { createHttp2Server } from '../../../../src/gateway/listener/http2-server.ts';
 import type { Network } from '../../../../src/daemon/net/targets.ts';
 import { PickedService } from '../../doubles/picked-service.ts';
+import { cleanUp } from '../../fixtures/cleanup.ts';
+import { listen } from '../../fixtures/servers.ts';
 
 export interface TestGatewayOptions {
   /** The ports of local instances. */
@@ -50,9 +50,8 @@ export class TestGateway {
 
   static async start(options: TestGatewayOptions): Promise<TestGateway> {
     const gateway = new TestGateway(options);
-    gateway.server.listen(0, '127.0.0.1');
-    await once(gateway.server, 'listening');
-    gateway.port = (gateway.server.address() as AddressInfo).port;
+    gateway.port = await listen(gateway.server);
+    cleanUp(() => gateway.stop());
     return gateway;
   }
 

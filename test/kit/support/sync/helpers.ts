@@ -1,9 +1,4 @@
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
@@ -11,6 +6,8 @@ import { givenRegistry, type RegistryConfig } from '../../../../src/sync/config.
 import { isUnusable, type SourceUpdate, type Source } from '../../../../src/sync/connector.ts';
 import { ServiceNames } from '../../../../src/sync/names.ts';
 import { type Remote, RemoteHttp } from '../../../../src/sync/registries/remote-http.ts';
+import { Scratch } from '../../fixtures/scratch.ts';
+import { serveHttp } from '../../fixtures/servers.ts';
 
 export function registry(fields: object, name = 'there'): RegistryConfig {
   const config = givenRegistry(name, { kind: 'consul', url: 'http://127.0.0.1:1', import: ['*'], ...fields });
@@ -28,10 +25,7 @@ export function remoteOf(fields: object): Remote {
 
 /** A file that exists until the test ends. */
 export function secretFile(content: string): string {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  writeFileSync(join(directory, 'secret'), `${content}\n`);
-  return join(directory, 'secret');
+  return new Scratch().write('secret', `${content}\n`);
 }
 
 export interface Heard {
@@ -43,19 +37,14 @@ export interface Heard {
 
 /** Runs a server until the test ends. A result other than undefined is sent as JSON. */
 export async function serve(respond: (heard: Heard, response: ServerResponse) => unknown): Promise<string> {
-  const server = createServer((request, response) => {
+  const port = await serveHttp((request, response) => {
     void text(request).then((body) => {
       const { headers, method = '', url = '' } = request;
       const value = respond({ method, url: new URL(url, 'http://127.0.0.1'), headers, body }, response);
       if (value !== undefined) response.end(JSON.stringify(value));
     });
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => {
-    server.close();
-    server.closeAllConnections();
-  });
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${port}`;
 }
 
 /** Follows a source until the test ends. The function resolves to the next list or non-empty update. */

@@ -1,10 +1,8 @@
-import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
-import { onTestFinished } from 'vitest';
 import { memberUri } from '../../../../src/domain/security/certificate-names.ts';
 import { createCa, issue } from '../../../../src/server/certificate-authority.ts';
+import { listen } from '../../fixtures/servers.ts';
 
 /** Runs a server whose certificate has only this name, until the test ends. It sends a result as JSON, or else 401. */
 export async function serveTls(name: string, respond: (request: IncomingMessage) => unknown) {
@@ -16,10 +14,5 @@ export async function serveTls(name: string, respond: (request: IncomingMessage)
     const result = respond(request);
     response.writeHead(result === undefined ? 401 : 200).end(JSON.stringify(result));
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => {
-    server.close();
-    server.closeAllConnections();
-  });
-  return { ca, cert, key, url: `https://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  return { ca, cert, key, url: `https://127.0.0.1:${await listen(server)}` };
 }

@@ -1,8 +1,7 @@
-import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import protobuf from 'protobufjs';
-import { closedPort } from '../../fixtures/free-ports.ts';
+import { listen } from '../../fixtures/servers.ts';
 
 /** The fields of OTLP that tests look at. */
 const requestType = protobuf
@@ -62,10 +61,7 @@ export class Collector {
 
   static async start(): Promise<Collector> {
     const collector = new Collector();
-    // Exporters retry after the collector has stopped, so no later test may get this port.
-    const port = await closedPort();
-    await once(collector.#server.listen(port, '127.0.0.1'), 'listening');
-    collector.url = `http://127.0.0.1:${port}`;
+    collector.url = `http://127.0.0.1:${await listen(collector.#server)}`;
     return collector;
   }
 

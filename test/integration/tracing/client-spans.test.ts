@@ -1,29 +1,29 @@
 // The client library in a program with an SDK, against a real member.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { once } from 'node:events';
-import { createServer, type IncomingHttpHeaders } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { IncomingHttpHeaders } from 'node:http';
 import * as grpc from '@grpc/grpc-js';
 import * as api from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { isTracingSuppressed, W3CTraceContextPropagator } from '@opentelemetry/core';
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { register } from '../../../src/client/grpc.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
-import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { closedPort } from '../../kit/fixtures/free-ports.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
 
 const exporter = new InMemorySpanExporter();
 const heard: IncomingHttpHeaders[] = [];
-const web = createServer(({ headers, url }, response) => {
+const port = await serveHttp(({ headers, url }, response) => {
   heard.push(headers);
   response.writeHead(url === '/500' ? 500 : 200).end();
 });
-let registry: TestRegistry;
-let client: RollcallClient;
-let port: number;
+const cluster = await startCluster();
+const client = cluster.client({ openTelemetry: api });
 
 async function put(service: string, id: string, at: number, more: Partial<InstanceInput> = {}, protocol = 'http') {
   const endpoints = [{ name: 'main', protocol, address: '127.0.0.1', port: at }];
@@ -43,10 +43,6 @@ async function inTrace(work: () => Promise<unknown>): Promise<api.SpanContext> {
 }
 
 beforeAll(async () => {
-  registry = await startRegistry();
-  client = new RollcallClient({ servers: registry.address, openTelemetry: api });
-  await once(web.listen(0, '127.0.0.1'), 'listening');
-  ({ port } = web.address() as AddressInfo);
   await put('web', 'web-1', port, { version: '1.4.0', zone: 'a' });
   // Before the SDK is there.
   await client.fetch('web', '/');
@@ -55,17 +51,11 @@ beforeAll(async () => {
   api.propagation.setGlobalPropagator(new W3CTraceContextPropagator());
 });
 beforeEach(() => exporter.reset());
-afterAll(async () => {
-  for (const part of [api.trace, api.context, api.propagation]) part.disable();
-  client.close();
-  web.close().closeAllConnections();
-  await registry.stop();
-});
+afterAll(() => [api.trace, api.context, api.propagation].forEach((part) => part.disable()));
 
 describe('client.fetch', () => {
   it('sends no trace without an SDK, or without the option', async () => {
-    const plain = new RollcallClient({ servers: registry.address });
-    onTestFinished(() => plain.close());
+    const plain = cluster.client();
     await inTrace(() => plain.fetch('web', '/'));
     expect(heard.map(({ traceparent }) => traceparent)).toEqual([undefined, undefined]);
     expect(exporter.getFinishedSpans().map(({ name }) => name)).toEqual(['work']);
@@ -104,7 +94,7 @@ describe('client.fetch', () => {
   });
 
   it('records the failed attempt and the avoided instances with reasons', async () => {
-    const [closed = 0] = await freePorts(1);
+    const closed = await closedPort();
     await Promise.all([put('cart', 'good', port), put('cart', 'dead', closed), put('cart', 'drained', 1)]);
     await put('cart', 'new', 2, { status: 'starting' });
     await client.drain('cart', { selector: { id: 'drained' }, reason: 'a secret' });
@@ -156,14 +146,13 @@ describe('background work', () => {
     };
     const { makeUnaryRequest } = grpc.Client.prototype as unknown as { makeUnaryRequest: () => grpc.ClientUnaryCall };
     const spy = vi.spyOn(grpc.Client.prototype, 'makeUnaryRequest');
-    onTestFinished(() => spy.mockRestore());
     spy.mockImplementation(function (this: grpc.Client, ...call) {
       if (call[0].endsWith('ReportCalls') && call[3]?.toString().includes('late-caller')) note('report')();
       return Reflect.apply(makeUnaryRequest, this, call) as grpc.ClientUnaryCall;
     });
     await storage.run('request', inTrace, async () => {
-      const late = new RollcallClient({ servers: registry.address, serviceName: 'late-caller' });
-      onTestFinished(() => late.close());
+      // Timers of the virtual clock would not inherit the storage anyway.
+      const late = cluster.client({ serviceName: 'late-caller', clock: undefined });
       await Promise.all([late.resolve('web'), late.fetch('web', '/')]);
       late.watchSet({ service: 'web', onChange: note('watch') });
       await late.config.view({ parse: note('view') });
@@ -172,7 +161,7 @@ describe('background work', () => {
         .register({ service: 'late', id: 'late-1', endpoints: [{ address: '127.0.0.1', port }] });
     });
     await client.deregister({ service: 'late', id: 'late-1' });
-    await vi.waitFor(() => expect(seen).toEqual({ report: false, watch: false, view: false, session: false }), 20_000);
+    await expect.poll(() => seen).toEqual({ report: false, watch: false, view: false, session: false });
   });
 });
 
@@ -187,13 +176,10 @@ describe.each([{}, { policy: 'least-loaded' } as const])('rollcall:/// with %o',
     const respond: grpc.handleUnaryCall<Buffer, Buffer> = ({ metadata }, done) =>
       done(null, Buffer.from(metadata.get('traceparent').join()));
     server.addService({ method }, { method: respond });
-    const at = await new Promise<number>((resolve) =>
-      server.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (_error, bound) => resolve(bound)),
-    );
-    await put('echo', 'echo-1', at, {}, 'grpc');
+    await put('echo', 'echo-1', await serveGrpc(server), {}, 'grpc');
     register(grpc, client, options);
     const channel = new grpc.Client(`rollcall:///${service}`, grpc.credentials.createInsecure());
-    onTestFinished(() => (channel.close(), server.forceShutdown()));
+    cleanUp(() => channel.close());
     return (metadata = new grpc.Metadata()) =>
       new Promise<string>((resolve, reject) =>
         channel.makeUnaryRequest(path, same, same, Buffer.alloc(0), metadata, (error, bytes) =>

@@ -1,24 +1,16 @@
 // However a remote cluster misbehaves, this one keeps working and reports it.
-import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createSecureServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { FakeMember, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
-import { launcher } from '../../kit/processes/launcher.ts';
-import { type Place, soon, startPlace } from '../../kit/support/remote/places.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { startPlace } from '../../kit/support/remote/places.ts';
 
-let here: Place;
-
-beforeAll(async () => {
-  here = await startPlace('home');
-  await here.put('web', 1);
-});
-afterAll(() => here?.stop());
+const here = await startPlace('home');
+await here.put('web', 1);
 
 type Batch = rollcall.v1.WatchResponse.$Properties;
 const { WATCH_BATCH_KIND_DELTA: delta, WATCH_BATCH_KIND_SNAPSHOT: snapshot } = v1.WatchBatchKind;
@@ -44,17 +36,16 @@ async function remoteThat(name: string, behave: (send: (batch: Batch) => void, s
         behave(send, stream);
       }),
   });
-  onTestFinished(() => member.kill());
   await here.client.setRemote(name, { servers: [member.address] });
 }
 
 async function expectNamed(name: string, problem: RegExp): Promise<void> {
   await here.client.setPolicy('web', { fallback: { clusters: [name] } });
   const found = async () => (await here.client.listRemotes()).remotes.find((each) => each.name === name)?.problem;
-  await expect.poll(found, soon).toMatch(problem);
-  const { output } = spawnSync(process.execPath, [launcher, 'status', '--server', here.address], { encoding: 'utf8' });
-  expect(output.join('')).toContain(`cluster ${name}, as member a sees it`);
-  expect(output.join('')).not.toContain('\u001b]');
+  await expect.poll(found).toMatch(problem);
+  const { stderr, stdout } = await here.cluster.cli('status');
+  expect(stdout + stderr).toContain(`cluster ${name}, as member a sees it`);
+  expect(stdout + stderr).not.toContain('\u001b]');
   await here.put('other', 1);
   expect((await here.client.resolve('web')).endpoints).toMatchObject([{ id: 'i1' }]);
   onTestFinished(async () => void (await here.client.setRemote(name, null)));
@@ -92,23 +83,22 @@ it.each<[string, RegExp, Parameters<typeof remoteThat>[1]]>([
 
 it('reports a remote that hangs', async () => {
   const member = await FakeMember.start({ unary: () => 'hang' });
-  onTestFinished(() => member.kill());
   await here.client.setRemote('silent', { servers: [member.address] });
-  await expectNamed('silent', /no response within 2000 ms/);
-  await expect.poll(() => here.cluster.logTail('a'), soon).toMatch(/silent.*a remote cluster is unreachable/);
+  await here.cluster.clock.advanceDuring(expectNamed('silent', /no response within 2000 ms/));
+  await here.cluster.clock.advanceUntil(() =>
+    expect(here.cluster.logOf('a')).toMatch(/silent.*a remote cluster is unreachable/),
+  );
 });
 
 it('reports a remote whose certificate has expired', async () => {
-  const folder = new ClusterFolder(join(here.directory, 'old'), Date.now() - 3 * 365 * 86_400_000);
+  const folder = new ClusterFolder(here.cluster.scratch.file('old'), Date.now() - 3 * 365 * 86_400_000);
   await folder.addAuthorities();
   const files = await folder.addInitialMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, []);
   const [cert, key, ca] = ['member.crt', 'member.key', 'members-ca.crt'].map((name) =>
     readFileSync(join(files, name), 'utf8'),
   );
-  const server = createSecureServer({ cert, key });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  await here.client.setRemote('old', { servers: [`127.0.0.1:${(server.address() as AddressInfo).port}`], ca });
+  const port = await listen(createSecureServer({ cert, key }));
+  await here.client.setRemote('old', { servers: [`127.0.0.1:${port}`], ca });
   await expectNamed('old', /expired/);
 });
 
@@ -118,8 +108,7 @@ it('reports a remote that points to the local cluster', async () => {
 });
 
 it.each(['table', 'json'])('`remote add` rejects the address of this cluster (%s)', async (format) => {
-  const args = ['remote', 'add', 'self', '--servers', here.address, '--server', here.address, '--output', format];
-  const { output, status } = spawnSync(process.execPath, [launcher, ...args], { encoding: 'utf8' });
-  expect([status, output.join('')]).toEqual([2, expect.stringContaining('these are members of this cluster')]);
+  const { exitCode, stderr, stdout } = await here.cluster.cli(`remote add self --servers ${here.address} -o ${format}`);
+  expect([exitCode, stdout + stderr]).toEqual([2, expect.stringContaining('these are members of this cluster')]);
   expect((await here.client.listRemotes()).remotes.map(({ name }) => name)).not.toContain('self');
 });

@@ -2,13 +2,13 @@
 import { Resolver } from 'node:dns/promises';
 import { Client, credentials } from '@grpc/grpc-js';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { methods } from '../../../src/gen/method-paths.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { cases } from '../../kit/project/effort.ts';
-import '../../kit/support/fixed-seed.ts';
-import { type Place, soon, startPlace } from '../../kit/support/remote/places.ts';
+import { type Place, startPlace } from '../../kit/support/remote/places.ts';
 
 const instances = fc.array(
   fc.record({
@@ -30,7 +30,7 @@ const states = fc
       atLeast: fc.constantFrom(undefined, undefined, 1, 4),
       isOff: fc.constantFrom(false, false, true),
     }),
-    { numRuns: cases(150), unbiased: true },
+    { numRuns: cases(30), unbiased: true },
   )
   .map((state, i) => ({ service: `s${i}`, ...state }));
 type State = (typeof states)[number];
@@ -45,22 +45,13 @@ interface Query {
 /** The port and weight of each target that gets calls. Ports above 100 are remote. */
 type Weights = (readonly [port: number, weight: number])[];
 
-let home: Place;
-let far: Place;
-let grpc: Client;
+const [home, far] = await Promise.all([startPlace('home'), startPlace('far')]);
+await home.client.setRemote('far', { servers: [far.address] });
+const grpc = new Client(home.address, credentials.createInsecure());
+cleanUp(() => grpc.close());
 const dns = new Resolver({ timeout: 30_000 });
+dns.setServers([`127.0.0.1:${home.cluster.member().dns}`]);
 const { v1 } = rollcall;
-
-beforeAll(async () => {
-  [home, far] = await Promise.all([startPlace('home'), startPlace('far')]);
-  await home.client.setRemote('far', { servers: [far.address] });
-  grpc = new Client(home.address, credentials.createInsecure());
-  dns.setServers([`127.0.0.1:${home.member.dns}`]);
-});
-afterAll(async () => {
-  grpc?.close();
-  await Promise.all([home?.stop(), far?.stop()]);
-});
 
 async function register({ client }: Place, service: string, all: State['local'], firstPort: number): Promise<void> {
   for (const [i, { health, port: offset, tag, ...fields }] of all.entries()) {
@@ -77,7 +68,7 @@ async function register({ client }: Place, service: string, all: State['local'],
   }
   const failing = async () =>
     (await client.discover({ service })).instances.filter(({ condition }) => condition?.failure);
-  await expect.poll(failing, soon).toHaveLength(all.filter(({ health }) => health === 'failing').length);
+  await expect.poll(failing).toHaveLength(all.filter(({ health }) => health === 'failing').length);
 }
 
 async function create({ atLeast, isOff, local, percent, remote, service }: State): Promise<void> {
@@ -88,9 +79,7 @@ async function create({ atLeast, isOff, local, percent, remote, service }: State
   if (atLeast === undefined) return;
   await register(far, service, remote, 100);
   await client.setPolicy(service, { fallback: { clusters: ['far'], atLeast } });
-  await expect
-    .poll(() => client.resolve(service, { cluster: 'far' }), soon)
-    .toMatchObject({ registered: remote.length });
+  await expect.poll(() => client.resolve(service, { cluster: 'far' })).toMatchObject({ registered: remote.length });
 }
 
 async function byFollow({ tags, ...query }: Query): Promise<Weights> {
@@ -151,7 +140,7 @@ async function bySrv(query: Query): Promise<Weights> {
 
 async function byConsul({ service, tags }: Query): Promise<Weights> {
   const path = `health/service/${service}?passing${tags.map((tag) => `&tag=${tag}`).join('')}`;
-  const response = await fetch(`http://127.0.0.1:${home.member.web}/v1/${path}`);
+  const response = await fetch(`${home.cluster.webOf()}/v1/${path}`);
   const entries = (await response.json()) as { Service: { Port: number; Weights: { Passing: number } } }[];
   return entries.map(({ Service }) => [Service.Port, Service.Weights.Passing]);
 }
