@@ -1,32 +1,21 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { agentLimits } from '../../../src/agent/limits.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 
-const waitMs = 60_000;
-
-it('serves one token while another has too many queries and idle connections', { timeout: 3 * waitMs }, async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-'));
-  const cluster = new Cluster({ directory, members: await planMembers(1, true) });
-  const agent = new AgentProcess(directory, 'one', cluster.members);
+it('serves one token while another has too many queries and idle connections', async () => {
+  // In this process, the flood of connections would delay the member too.
+  const cluster = await startCluster({ processes: true });
+  const agent = new AgentProcess(cluster.directory, 'one', cluster.members);
   const sockets: Socket[] = [];
-  onTestFinished(async () => {
-    for (const socket of sockets) socket.destroy();
-    await agent.stop();
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-  cluster.startAll();
-  await cluster.whole(waitMs);
+  cleanUp(() => agent.stop());
+  cleanUp(() => sockets.forEach((socket) => socket.destroy()));
   await agent.start();
   const register = () => agent.call('PUT agent/service/register', { Name: 'web', Check: { TTL: '1h' } }, 'a');
-  await expect.poll(register, { timeout: waitMs }).toBeNull();
+  await expect.poll(register).toBeNull();
   await agent.call('PUT kv/k', 1);
   const [key] = await agent.call<{ ModifyIndex: number }[]>('GET kv/k');
   const open = async (line: string, token: string): Promise<Socket> => {
@@ -43,9 +32,7 @@ it('serves one token while another has too many queries and idle connections', {
   const excess = 50;
   for (let i = 0; i < agentLimits.connectionsMax + excess; i++) await open(watch, 'secret-of-b');
   // The rejected queries leave their connections idle.
-  await expect
-    .poll(() => sockets.filter(({ closed }) => closed).length, { timeout: waitMs })
-    .toBeGreaterThan(excess - 5);
+  await expect.poll(() => sockets.filter(({ closed }) => closed).length).toBeGreaterThan(excess - 5);
 
   const heartbeat = await open('PUT /v1/agent/check/pass/service:web', 'a');
   expect(String(await once(heartbeat, 'data'))).toMatch(/^HTTP\/1.1 200/);

@@ -1,52 +1,34 @@
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it } from 'vitest';
 import type { ServiceEntry } from '../../../src/frontends/consul/shapes.ts';
+import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
 import { runCommand } from '../../kit/processes/command.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { sleep } from '../../kit/fixtures/waiting.ts';
+import { eventually, sleep, waitTimeoutMs } from '../../kit/fixtures/waiting.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
-import { makeTls } from '../../kit/cluster/tls-files.ts';
 
 const register = 'PUT agent/service/register';
-const soon = { timeout: 60_000, interval: 200 };
-let directory: string;
-let running: (AgentProcess | Cluster)[];
 
-beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-'));
-  running = [];
-});
+async function startAgent(cluster: TestCluster, name: string, flags: readonly string[] = []): Promise<AgentProcess> {
+  const agent = new AgentProcess(cluster.directory, name, cluster.members, flags);
+  cleanUp(() => agent.stop());
+  await agent.start();
+  return agent;
+}
 
-afterEach(async () => {
-  await Promise.all(running.map(async (each) => each.stop()));
-  rmSync(directory, { recursive: true });
-});
-
-async function start(count: number): Promise<readonly [Cluster, AgentProcess, AgentProcess]> {
-  const members = await planMembers(count, true);
-  const cluster = new Cluster({ directory, members });
-  const agents = [new AgentProcess(directory, 'one', members), new AgentProcess(directory, 'two', members)] as const;
-  running.push(cluster, ...agents);
-  cluster.startAll();
-  await Promise.all([cluster.leader(60_000), ...agents.map((agent) => agent.start())]);
-  await expect.poll(() => agents[0].call('GET agent/members'), soon).toHaveLength(count + 2);
-  return [cluster, ...agents];
+async function start(size: number): Promise<readonly [TestCluster, AgentProcess, AgentProcess]> {
+  const cluster = await startCluster({ size, processes: true });
+  const [one, two] = await Promise.all([startAgent(cluster, 'one'), startAgent(cluster, 'two')]);
+  await eventually(async () => expect(await one.call('GET agent/members')).toHaveLength(size + 2));
+  return [cluster, one, two];
 }
 
 /** A service that responds with its id, and has a check. */
 async function serve(ID: string): Promise<{ ID: string; Name: string; Port: number; Check: object }> {
-  const server = createServer((_, response) => response.end(ID));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  const Port = (server.address() as AddressInfo).port;
+  const Port = await serveHttp((_, response) => response.end(ID));
   return { ID, Name: 'web', Port, Check: { HTTP: `http://127.0.0.1:${Port}/`, Interval: '1s' } };
 }
 
@@ -59,10 +41,11 @@ async function reached(agent: AgentProcess, query = ''): Promise<readonly string
   return (await Promise.all(calls)).sort();
 }
 
-it('a rolling restart of the members ends no lock and fails no request', async () => {
+// These tests mostly wait for the agents' own timers.
+it.concurrent('a rolling restart of the members ends no lock and fails no request', async ({ expect }) => {
   const [cluster, one, two] = await start(3);
   await one.call(register, await serve('web-1'));
-  await expect.poll(() => reached(two), soon).toEqual(['web-1']);
+  await expect.poll(() => reached(two)).toEqual(['web-1']);
   const holder = await one.call<{ ID: string }>('PUT session/create', { TTL: '15s', LockDelay: '1ms' });
   const rival = await two.call<{ ID: string }>('PUT session/create');
   expect(await one.call(`PUT kv/lock?acquire=${holder.ID}`)).toBe(true);
@@ -78,7 +61,7 @@ it('a rolling restart of the members ends no lock and fails no request', async (
   ];
   const failures: string[] = [];
   const done = new AbortController();
-  onTestFinished(() => done.abort());
+  cleanUp(() => done.abort());
   const loops = requests.map(async (request) => {
     while (!done.signal.aborted)
       await Promise.all([request().catch((error) => failures.push(String(error))), sleep(50)]);
@@ -86,7 +69,7 @@ it('a rolling restart of the members ends no lock and fails no request', async (
   for (const { id } of cluster.members) {
     await cluster.kill(id, 'SIGTERM');
     cluster.start(id);
-    await cluster.whole(60_000);
+    await cluster.whole();
   }
   done.abort();
   await Promise.all(loops);
@@ -95,20 +78,20 @@ it('a rolling restart of the members ends no lock and fails no request', async (
   expect(await monitor).toMatchObject([{ Session: holder.ID, LockIndex: 1, Value: btoa('1') }]);
 });
 
-it('after a restore from an old backup, calls reach exactly the running services', async () => {
+it.concurrent('after a restore from an old backup, calls reach exactly the running services', async ({ expect }) => {
   const [cluster, one, two] = await start(1);
   for (const id of ['kept', 'gone']) await one.call(register, await serve(id));
   await two.call(register, { ...(await serve('former port')), ID: 'moved' });
-  await expect.poll(() => reached(two), soon).toEqual(['former port', 'gone', 'kept']);
-  const backup = join(directory, 'backup');
-  await runCommand(['--server', cluster.clientAddresses.join(), 'snapshot', 'save', backup], 60_000);
+  await expect.poll(() => reached(two)).toEqual(['former port', 'gone', 'kept']);
+  const backup = cluster.scratch.file('backup');
+  await cluster.must(['snapshot', 'save', backup]);
   await one.call('PUT agent/service/deregister/gone');
   await one.call(register, await serve('new'));
   await two.call(register, await serve('moved'));
   two.writeConfig('web.hcl', `service { name = "web", port = ${(await serve('file')).Port} }`);
   two.reload();
   const all = ['file', 'kept', 'moved', 'new'];
-  await expect.poll(() => reached(two), soon).toEqual(all);
+  await expect.poll(() => reached(two)).toEqual(all);
   const records = await two.dns.resolveSrv('web.service.consul');
   expect(records).toHaveLength(all.length);
 
@@ -120,14 +103,14 @@ it('after a restore from an old backup, calls reach exactly the running services
   await one.stop('SIGKILL');
   await one.start();
   rmSync(cluster.dataDirectoryOf('a'), { recursive: true });
-  await runCommand(['snapshot', 'restore', backup, '--config', join(directory, 'a.yaml')], 60_000);
+  await runCommand(['snapshot', 'restore', backup, '--config', cluster.configurationFileOf('a')], waitTimeoutMs);
   cluster.start('a');
-  await expect.poll(() => reached(two), soon).toEqual(all);
+  await expect.poll(() => reached(two)).toEqual(all);
   expect([await one.stop(), await two.stop()]).toEqual([0, 0]);
   expect(one.log + two.log).not.toContain('"level":"error"');
 });
 
-it('serves its own services without members, and leaves on SIGTERM', async () => {
+it.concurrent('serves its own services without members, and leaves on SIGTERM', async ({ expect }) => {
   const [cluster, one, two] = await start(1);
   one.writeConfig('leave.hcl', 'leave_on_terminate = true');
   await one.call('PUT agent/reload');
@@ -136,33 +119,21 @@ it('serves its own services without members, and leaves on SIGTERM', async () =>
   await one.stop('SIGKILL');
   await one.start();
   await one.call(register, await serve('during'));
-  await expect.poll(() => one.call('GET agent/health/service/name/web'), soon).toHaveLength(2);
+  await expect.poll(() => one.call('GET agent/health/service/name/web')).toHaveLength(2);
   cluster.start('a');
-  await expect.poll(() => reached(two), soon).toEqual(['before', 'during']);
+  await expect.poll(() => reached(two)).toEqual(['before', 'during']);
   expect(await one.stop()).toBe(0);
   expect([await two.call('GET health/service/web'), await two.call('GET catalog/node/one')]).toEqual([[], null]);
   expect(one.log).not.toContain('"level":"error"');
 });
 
 it('over TLS, keeps its certificate to itself and passes on large responses', async () => {
-  const members = await planMembers(1, true);
-  const { client, configurations } = await makeTls(join(directory, 'tls'), members);
-  const configuration = `${configurations.get('a')}auth: {administrators: ["cert:example"]}\n`;
-  const cluster = new Cluster({ directory, members, configuration });
-  const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
-  const agent = new AgentProcess(
-    directory,
-    'one',
-    members,
-    Object.entries(tls).map(([name, file]) => `--${name}=${file}`),
-  );
-  const admin = new RollcallClient({ servers: cluster.clientAddresses, tls });
-  onTestFinished(() => admin.close());
-  running.push(cluster, agent);
-  cluster.startAll();
-  await agent.start();
-  const { token } = await vi.waitFor(() => admin.access.createToken({ name: 'app', ttlMs: 600_000 }), soon);
-  await vi.waitFor(() => agent.call(register, { Name: 'web', Port: 1 }, token), soon);
+  const cluster = await startCluster({ tls: true, configuration: 'auth: { administrators: ["cert:example"] }' });
+  const flags = Object.entries(cluster.tls).map(([name, file]) => `--${name}=${file}`);
+  const agent = await startAgent(cluster, 'one', flags);
+  const admin = cluster.client();
+  const { token } = await admin.access.createToken({ name: 'app', ttlMs: 600_000 });
+  await eventually(() => agent.call(register, { Name: 'web', Port: 1 }, token));
   for (let i = 0; i < 10; i++) await agent.call(`PUT kv/${i}`, 'x'.repeat(400_000), token);
   await expect(agent.call('PUT kv/large', 'x'.repeat(1_500_000), token)).rejects.toThrow(': 413');
   expect(await agent.call('GET kv/?recurse', undefined, token)).toHaveLength(10);

@@ -1,20 +1,16 @@
 // What the web UI calls healthy, on three members, in Chromium.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import type { Browser, Page, Route } from 'playwright-core';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { beforeAll, beforeEach, expect, it } from 'vitest';
 import type { ProblemsJson } from '../../../src/ui/data/problems.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { slowElections } from '../../kit/cluster/test-cluster.ts';
-import { act, hasBrowser, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
+import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { act, hasBrowser, newPage, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
 import { listOf, problemOf } from '../../kit/support/ui/problem-list.ts';
 
-let directory: string;
-let cluster: Cluster;
-let client: RollcallClient;
+const backups = new Scratch();
+let cluster: TestCluster;
 let browser: Browser;
 let page: Page;
 let url: string;
@@ -38,36 +34,20 @@ async function fillZone(zone: string, lifetime: object): Promise<void> {
 
 beforeAll(async () => {
   if (!hasBrowser) return;
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-health-'));
   // A file is in the place of member c's backups.
-  writeFileSync(join(directory, 'backups-c'), '');
-  const members = await planMembers(3, true);
-  const shared = `${slowElections}auth: {administrators: [anonymous]}\n`;
-  const configuration = new Map(
-    members.map(({ id }) => [id, `${shared}backup: {directory: ${join(directory, `backups-${id}`)}}\n`]),
-  );
-  cluster = new Cluster({ directory, members, configuration });
-  cluster.startAll();
-  await cluster.whole(60_000);
-  url = `http://127.0.0.1:${members[0]?.web}`;
-  client = new RollcallClient({ servers: cluster.clientAddresses.slice(0, 1) });
+  backups.write('c', '');
+  const configuration = (id: string): string => `backup: { directory: ${backups.file(id)} }`;
+  cluster = await startCluster({ size: 3, processes: true, configuration });
+  url = cluster.webOf();
   await fillZone('east', { persistent: true });
   await fillZone('west', { ttlMs: 1_000 });
   browser = await startBrowser();
+  cleanUp(() => browser.close());
 });
 
 beforeEach(async (context) => {
   if (!hasBrowser) context.skip('needs the command chromium');
-  await page?.close();
-  page = await browser.newPage({ locale: 'en-US' });
-  page.setDefaultTimeout(60_000);
-});
-
-afterAll(async () => {
-  client?.close();
-  await browser?.close();
-  await cluster?.stop();
-  if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
+  page = await newPage(browser);
 });
 
 it.each<[string, (route: Route) => unknown]>([
@@ -166,6 +146,7 @@ it('says which figures are missing', async () => {
 });
 
 it('serves a token for one namespace, and shows when that was last used', async () => {
+  const client = cluster.client({ servers: cluster.addressOf() });
   await client.access.putRole({
     name: 'shop',
     rules: [{ verbs: ['read'], service: 'shop/*' }],
@@ -227,7 +208,7 @@ it('reports an unreachable member, including the one serving the page, until all
   await cluster.kill('a', 'SIGKILL');
   await page.getByRole('alert').getByText('This member does not respond.').waitFor();
   await expectText('ledger');
-  rmSync(join(directory, 'backups-c'));
+  rmSync(backups.file('c'));
   cluster.startAll();
   await expectText(/^3 healthy members/);
   await page.getByRole('alert').waitFor({ state: 'detached' });

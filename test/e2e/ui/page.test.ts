@@ -1,32 +1,25 @@
 // The web UI, served by real members, in Chromium.
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer, request as send } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { request as send } from 'node:http';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { startPlace } from '../../kit/support/remote/places.ts';
-import { act, hasBrowser, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
+import { act, hasBrowser, newPage, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
 
 /** An id may have these characters. */
 const hostile = "<img>'`";
 const script = '<script>document.title = "owned"</script>';
 
-let directory: string;
-let cluster: Cluster;
+let cluster: TestCluster;
 let browser: Browser;
 let page: Page;
 
 function url(member: number): string {
-  return `http://127.0.0.1:${cluster.members[member]?.web}`;
+  return cluster.webOf(cluster.members[member]?.id);
 }
 
 async function post(path: string, message: object): Promise<void> {
@@ -55,31 +48,20 @@ async function open(view: string, member: number = 0): Promise<void> {
 
 beforeAll(async () => {
   if (!hasBrowser) return;
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
-  const members = await planMembers(3, true);
-  // The first member trusts everybody, so that permissions can be granted.
-  const trusting = 'auth: {administrators: [anonymous]}\n';
-  const configuration = new Map(members.map(({ id }, i) => [id, slowElections + (i === 0 ? trusting : '')]));
-  cluster = new Cluster({ directory, members, configuration });
-  cluster.startAll();
-  await cluster.whole(60_000);
+  // Only the first member trusts everybody, so that permissions can be granted.
+  const configuration = (id: string): string => (id === 'a' ? '' : 'auth: { administrators: [] }');
+  cluster = await startCluster({ size: 2, configuration });
   for (const id of ['web-1', 'web-2', 'web-3']) await register('web', id, { version: '1.4.0' });
   await register('cart', 'cart-1');
   browser = await startBrowser();
+  cleanUp(() => browser.close());
+  page = await newPage(browser, cluster.clock.wallMs());
 });
 
 beforeEach(async (context) => {
   if (!hasBrowser) context.skip('needs the command chromium');
-  await page?.close();
-  page = await browser.newPage({ locale: 'en-US' });
-  page.setDefaultTimeout(60_000);
+  await page.unrouteAll();
   await page.goto(`${url(0)}/`);
-});
-
-afterAll(async () => {
-  await browser?.close();
-  await cluster?.stop();
-  if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
 });
 
 describe('the page', () => {
@@ -96,7 +78,6 @@ describe('the page', () => {
 
   it('switches to another cluster, and shows a fallback that is active', async () => {
     const eu = await startPlace('eu');
-    onTestFinished(() => eu.stop());
     await eu.put('pay', 8_080);
     await post('traffic/set-remote', { name: 'eu', servers: [eu.address] });
     await post('traffic/set-policy', { service: 'pay', fallback: { clusters: ['eu'] } });
@@ -246,7 +227,7 @@ describe('the page', () => {
   });
 
   it('creates, changes and deletes a key, and shows that live in other tabs', async () => {
-    const other = await browser.newPage();
+    const other = await newPage(browser, cluster.clock.wallMs());
     await other.goto(`${url(1)}/ui/#/configuration`);
     await open('configuration');
     await act(page, 'New key…');
@@ -289,15 +270,13 @@ describe('the page', () => {
     await other.getByRole('button', { name: 'Roll back…' }).last().click();
     await act(other, 'Roll back');
     await expectText('Version 5 (current)', other);
-    await other.close();
   });
 
   it("rejects a schema violation with the client library's message", async () => {
     const integer = '{ "properties": { "retries": { "type": "integer" } } }';
     await setKey('checked/.schema', integer);
-    const client = new RollcallClient({ servers: cluster.clientAddresses });
+    const client = cluster.client();
     const rejection: unknown = await client.config.put('checked/retries', 'many').catch((error: unknown) => error);
-    client.close();
     const told = must(/^value: (.*)$/.exec((rejection as Error).message)?.[1], 'what the client library says');
     await page.goto(`${url(0)}/ui/#/configuration`);
     await page.getByText('New key…').click();
@@ -456,7 +435,7 @@ describe('the page', () => {
 });
 
 it('works behind a proxy that serves the member below a path', async () => {
-  const proxy = createServer((request, response) => {
+  const port = await serveHttp((request, response) => {
     const [, path] = /^\/rollcall(\/.*)$/.exec(request.url ?? '') ?? [];
     if (path === undefined) return void response.writeHead(404).end();
     const { headers, method } = request;
@@ -465,10 +444,8 @@ it('works behind a proxy that serves the member below a path', async () => {
     );
     response.once('close', () => upstream.destroy());
     request.pipe(upstream.on('error', () => response.destroy()));
-  }).listen(0, '127.0.0.1');
-  onTestFinished(() => proxy.close().closeAllConnections());
-  await once(proxy, 'listening');
-  const base = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/rollcall/`;
+  });
+  const base = `http://127.0.0.1:${port}/rollcall/`;
   await register('proxied', 'proxied-1');
   await page.goto(`${base}#/services`);
   expect(page.url()).toBe(`${base}ui/#/services`);

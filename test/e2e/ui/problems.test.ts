@@ -1,6 +1,6 @@
 // The web UI with 40 services and planted problems, in Chromium.
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { soon } from '../../kit/support/remote/places.ts';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { eventually, until } from '../../kit/fixtures/waiting.ts';
 import { act, faultsOf, hasBrowser } from '../../kit/support/ui/browser.ts';
 import { deadHost } from '../../kit/support/ui/large-shop.ts';
 import { type ShopPage, startShopPage } from '../../kit/support/ui/shop-page.ts';
@@ -9,9 +9,8 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
   let ui: ShopPage;
   beforeAll(async () => {
     ui = await startShopPage({ bypassCSP: false });
-    await vi.waitUntil(async () => (await ui.client.listHosts()).hosts[0]?.failing === 11, soon);
+    await until(async () => (await ui.client.listHosts()).hosts[0]?.failing === 11);
   });
-  afterAll(() => ui?.stop());
 
   async function expectOnScreen(text: string | RegExp): Promise<void> {
     const box = await ui.page.getByText(text).first().boundingBox();
@@ -98,7 +97,7 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
     await act(page, 'Zoom in');
     expect(await width()).toBeGreaterThan(before);
     await open('map/default/payments');
-    await vi.waitFor(async () => expect(await graph.getByRole('link').count()).toBe(4), soon);
+    await eventually(async () => expect(await graph.getByRole('link').count()).toBe(4));
   });
 
   it('reports missing calls, draws cycles, and renders a caller that is no service as text', async () => {
@@ -156,7 +155,7 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
     await page.getByRole('link', { name: 'spare Drained' }).click();
     await expectText('all services on host spare');
     await act(page, 'End…', 'End the drain');
-    await vi.waitFor(async () => expect((await client.listDrains()).drains).toEqual([]), soon);
+    await eventually(async () => expect((await client.listDrains()).drains).toEqual([]));
   });
 
   it('shows a check with a current result, and its status code only to operators', async () => {
@@ -165,7 +164,7 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
     await expectText(/^GET http:\/\/127\.0\.0\.1:\d+\/healthz every 5s, timeout 2s$/);
     const result = page.getByText(/^HTTP status 503, \d+s ago/);
     const first = await result.textContent();
-    await vi.waitFor(async () => expect(await result.textContent()).not.toBe(first), soon);
+    await eventually(async () => expect(await result.textContent()).not.toBe(first));
     const rules = [{ verbs: ['read' as const], service: 'default/invoices' }];
     await client.access.putRole({ name: 'reader', rules, identities: ['token:reader'] });
     const { token } = await client.access.createToken({ name: 'reader' });

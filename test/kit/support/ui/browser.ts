@@ -4,8 +4,10 @@ import { type Agent, request } from 'node:http';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import axe from 'axe-core';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { must } from '../../../../src/base/assert.ts';
+import { cleanUp } from '../../fixtures/cleanup.ts';
+import { waitTimeoutMs } from '../../fixtures/waiting.ts';
 
 const program = (process.env['PATH'] ?? '')
   .split(delimiter)
@@ -23,6 +25,28 @@ export const hasBrowser = program !== undefined;
 
 export function startBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: must(program, 'chromium'), args });
+}
+
+/**
+ * A page that lasts as long as its test or file. The UI repeats its queries five times as often.
+ *
+ * @param nowMs The members' time, if they have skipped ahead.
+ */
+export async function newPage(
+  browser: Browser,
+  nowMs = Date.now(),
+  options: BrowserContextOptions = {},
+): Promise<Page> {
+  const skippedMs = nowMs - Date.now();
+  const page = await browser.newPage({ locale: 'en-US', ...options });
+  cleanUp(() => page.close());
+  page.setDefaultTimeout(waitTimeoutMs);
+  await page.addInitScript(`{
+    const [now, set] = [Date.now, setTimeout];
+    Date.now = () => now() + ${skippedMs};
+    window.setTimeout = (task, ms, ...rest) => set(task, ms >= 1000 && ms <= 5000 ? ms / 5 : ms, ...rest);
+  }`);
+  return page;
 }
 
 /** @param agent Provides the connection. Default: a new one for this request. */

@@ -1,11 +1,11 @@
 // A registry with planted problems, for tests and pictures of the web UI. All its addresses are 127.0.0.1.
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import type { RollcallClient } from '../../../../src/client/client.ts';
 import type { InstanceInput } from '../../../../src/client/types.ts';
 import { bucketOf, type Latency } from '../../../../src/domain/latency.ts';
+import type { VirtualClock } from '../../cluster/virtual-clock.ts';
+import { cleanUp } from '../../fixtures/cleanup.ts';
+import { serveHttp } from '../../fixtures/servers.ts';
 import { postTo } from './browser.ts';
 
 /** 40 services, by caller. */
@@ -44,18 +44,14 @@ export class LargeShop {
   readonly #url: string;
   readonly #random = new SeededRandom(1);
   readonly #calls = new Map(Object.entries(shopCalls).map(([caller, called]) => [caller, called.split(' ')]));
-  readonly #unhealthy = createServer((_request, response) => response.writeHead(503).end('{"password":"hunter2"}'));
-  #timer: NodeJS.Timeout | undefined;
-  #reporting: Promise<void> = Promise.resolve();
 
   constructor(client: RollcallClient, url: string) {
     this.#client = client;
     this.#url = url;
   }
 
-  async start(): Promise<void> {
-    await once(this.#unhealthy.listen(0, '127.0.0.1'), 'listening');
-    const { port } = this.#unhealthy.address() as AddressInfo;
+  async start(clock: VirtualClock): Promise<void> {
+    const port = await serveHttp((_request, response) => response.writeHead(503).end('{"password":"hunter2"}'));
     const check = { kind: 'http', path: '/healthz', port, intervalMs: 5_000 } as const;
     const route = { shares: [{ version: '2.8.0', percent: 10 }] };
     await this.#client.setPolicy('payments', { route, reason: 'new card processor' });
@@ -74,9 +70,14 @@ export class LargeShop {
     for (const n of [1, 2, 3])
       await this.#client.deregister({ service: 'sms', id: `sms-${n}`, reason: 'scaled to zero' });
     await this.#report(900_000);
-    this.#timer = setInterval(() => {
-      this.#reporting = this.#reporting.then(() => this.#report(5_000));
-    }, 5_000);
+    // Failing checks become a problem only after a while.
+    for (let i = 0; i < 8; i++) await clock.advance(5_000).then(() => this.#report(5_000));
+    let reporting = Promise.resolve();
+    const timer = setInterval(() => void (reporting = reporting.then(() => this.#report(5_000))), 5_000);
+    cleanUp(() => {
+      clearInterval(timer);
+      return reporting;
+    });
   }
 
   /** Adds services with ten instances each, in the groups `from` to `to` of twenty. */
@@ -90,12 +91,6 @@ export class LargeShop {
       );
       this.#calls.set(`team${group}-api`, [...names.slice(1), 'auth']);
     }
-  }
-
-  async stop(): Promise<void> {
-    clearInterval(this.#timer);
-    this.#unhealthy.close();
-    await this.#reporting;
   }
 
   async #register(instances: readonly InstanceInput[]): Promise<void> {
