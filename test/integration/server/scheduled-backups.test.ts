@@ -1,18 +1,8 @@
 // A member writes its own backups when they are due, and never deletes a good one that it cannot replace.
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { FileError } from '../../../src/base/text/file-text.ts';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
@@ -21,10 +11,8 @@ import { memberConfigOf } from '../../../src/server/config.ts';
 import type { LogLine } from '../../../src/server/replica-log.ts';
 import { ScheduledBackups } from '../../../src/server/scheduled-backups.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
-import { runCommand } from '../../kit/processes/command.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText } from '../../kit/project/project.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
@@ -36,11 +24,9 @@ let root: string;
 let path: string;
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'rollcall-backups-'));
+  root = new Scratch().path;
   path = join(root, 'backups');
 });
-
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 function directoryOf(options: Partial<BackupDirectoryOptions> = {}): BackupDirectory {
   return new BackupDirectory({
@@ -152,9 +138,6 @@ describe('a configuration is rejected', () => {
 });
 
 describe('the schedule', () => {
-  /** Lets promises of a few steps settle. */
-  const settled = () => new Promise((resolve) => setTimeout(resolve, 0));
-
   async function scheduleOf(newestMs: (nowMs: number) => number | undefined, failures: Error[] = []) {
     const clock = new ManualClock(day(9));
     const written: number[] = [];
@@ -177,9 +160,9 @@ describe('the schedule', () => {
       onNewest: (timeMs) => newest.push(timeMs),
     });
     const pass = async (ms: number): Promise<void> => {
-      await settled();
+      await nextTurn();
       clock.advance(ms);
-      await settled();
+      await nextTurn();
     };
     await pass(1);
     return { backups, clock, lines, newest, pass, written: () => written.map((days) => Math.round(days * 100) / 100) };
@@ -237,31 +220,33 @@ describe('the schedule', () => {
 });
 
 it('a member writes a backup as configured, and no early one after a restart', async () => {
-  const [member] = await planMembers(1);
-  const configuration = 'backup:\n  directory: kept/backups\n  every: 1h\n';
-  const cluster = new Cluster({ directory: root, members: [must(member, 'member')], configuration });
+  const cluster = await startCluster({ configuration: 'backup: { directory: kept/backups, every: 1h }' });
+  const kept = cluster.scratch.file('kept/backups');
   /** The time of the last backup, and the backup interval. */
   const lastBackup = () =>
-    until(async () => {
-      const page = await (await fetch(`http://127.0.0.1:${must(member, 'member').http}/metrics`)).text();
+    cluster.clock.advanceUntil(async () => {
+      const page = await (await fetch(`${cluster.httpOf()}/metrics`)).text();
       const values = [...page.matchAll(/^rollcall_backup_\w+ (.+)$/gm)].map(([, value]) => Number(value));
-      return values.includes(0) ? undefined : values;
-    }, 'a backup');
-  try {
-    cluster.start('a');
-    await cluster.leader(30_000);
-    const [seconds = 0, intervalSeconds] = await lastBackup();
-    expect(intervalSeconds).toBe(3_600);
-    const files = readdirSync(join(root, 'kept/backups'));
-    expect(files).toEqual([expect.stringMatching(/^a-\d{8}T\d{6}Z-[0-9a-f]{32}\.rollcall$/)]);
-    const file = join(root, 'kept/backups', files[0] ?? '');
-    expect(await runCommand(['snapshot', 'verify', file, '--output', 'json'], 30_000)).toContain('"memberId":"a"');
-    await cluster.kill('a', 'SIGTERM');
-    cluster.start('a');
-    await cluster.leader(30_000);
-    expect(await lastBackup()).toEqual([Math.floor(seconds), 3_600]);
-    expect(readdirSync(join(root, 'kept/backups'))).toEqual(files);
-  } finally {
-    await cluster.stop();
-  }
+      expect(values).not.toContain(0);
+      return values;
+    });
+  const [seconds = 0, intervalSeconds] = await lastBackup();
+  expect(intervalSeconds).toBe(3_600);
+  const files = readdirSync(kept);
+  expect(files).toEqual([expect.stringMatching(/^a-\d{8}T\d{6}Z-[0-9a-f]{32}\.rollcall$/)]);
+  expect(await cluster.must(`snapshot verify ${kept}/${files[0]} --output json`)).toContain('"memberId":"a"');
+  await cluster.kill('a', 'SIGTERM');
+  cluster.start('a');
+  await cluster.leader();
+  expect(await lastBackup()).toEqual([Math.floor(seconds), 3_600]);
+  expect(readdirSync(kept)).toEqual(files);
+});
+
+it('status reports why a scheduled backup failed', async () => {
+  const file = new Scratch().write('no-directory', '');
+  const cluster = await startCluster({ configuration: `backup: { directory: ${file} }` });
+  const stdout = expect.stringMatching(/member a failed to write its scheduled backup: .*no-directory/) as string;
+  await cluster.clock.advanceUntil(async () =>
+    expect(await cluster.cli('status')).toMatchObject({ exitCode: 1, stdout }),
+  );
 });

@@ -1,29 +1,15 @@
 // The JSON interface and the targets for Prometheus, on the port `listen.web` of a real member.
 import { fromBinary, type JsonObject, toJson } from '@bufbuild/protobuf';
 import { createHash } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { GuardedMethod } from '../../../src/registry/auth/permissions.ts';
 import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
 import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
 import { eventPaths } from '../../../src/frontends/http/event-paths.ts';
-import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { requests } from '../../kit/support/api/methods.ts';
 
-let dev: RollcallProcess;
-let url: string;
-
-beforeAll(async () => {
-  ({ process: dev } = await startDev());
-  const { web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string };
-  url = `http://${web}`;
-  await until(async () => {
-    const [, status] = await post('cluster/status', {});
-    return Number((status as { featureLevel: string }).featureLevel) >= 7 || undefined;
-  }, 'the feature level');
-});
-
-afterAll(() => dev.kill());
+const url = (await startCluster()).webOf();
 
 async function post(path: string, message: unknown, headers: Record<string, string> = {}): Promise<[number, object]> {
   const body = typeof message === 'string' || Buffer.isBuffer(message) ? message : JSON.stringify(message);

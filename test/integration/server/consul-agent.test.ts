@@ -1,32 +1,15 @@
 // Registrations through Consul's interface, on the port `listen.web` of a real member.
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { describe, expect, it } from 'vitest';
+import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
+import { consulApi, localChecks } from './consul-api.ts';
 
-let dev: RollcallProcess;
-let url: string;
-let client: RollcallClient;
-
-interface Answer {
-  readonly status: number;
-  readonly body: unknown;
-}
-
-async function call(method: string, path: string, body?: unknown): Promise<Answer> {
-  const sent = typeof body === 'string' ? body : JSON.stringify(body);
-  const response = await fetch(`${url}/v1/${path}`, { method, ...(body === undefined ? {} : { body: sent }) });
-  const text = await response.text();
-  const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
-  return { status: response.status, body: isJson ? (JSON.parse(text) as unknown) : text };
-}
-
-const put = (path: string, body?: unknown): Promise<Answer> => call('PUT', path, body);
-const get = async (path: string): Promise<unknown> => (await call('GET', path)).body;
+const cluster = await startCluster({ configuration: localChecks });
+const client = cluster.client();
+const api = consulApi(cluster);
+const { call, put } = api;
+const get = async (path: string): Promise<unknown> => (await api.get(path)).body;
 const done = { status: 200, body: '' };
 const containing = (text: string): string => expect.stringContaining(text) as string;
 
@@ -40,18 +23,6 @@ async function callable(service: string): Promise<readonly string[]> {
   return endpoints.map(({ address, id, port }) => `${id} ${address}:${port}`);
 }
 
-beforeAll(async () => {
-  ({ process: dev } = await startDev());
-  const { server, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { server: string; web: string };
-  url = `http://${web}`;
-  client = new RollcallClient({ servers: [server] });
-});
-
-afterAll(async () => {
-  client.close();
-  await dev.kill();
-});
-
 describe('a service registered through the Consul API', () => {
   it('is callable while its owner reports it as passing', async () => {
     const stock = {
@@ -62,20 +33,22 @@ describe('a service registered through the Consul API', () => {
       Meta: { a: 'b' },
       Check: { TTL: '60s' },
     };
-    expect(await put('agent/service/register', stock)).toEqual(done);
+    expect(await put('agent/service/register', stock)).toMatchObject(done);
     expect(await statusesOf('health/service/stock')).toEqual(['serfHealth passing', 'service:stock/1 critical']);
     expect([await get('health/service/stock?passing'), await callable('stock')]).toEqual([[], []]);
-    expect(await put('agent/check/pass/service:stock%2F1?note=fine')).toEqual(done);
+    expect(await put('agent/check/pass/service:stock%2F1?note=fine')).toMatchObject(done);
     const entry = { Service: { ID: 'stock/1', Service: 'Stock', Address: '127.0.0.1', Port: 81, Meta: { a: 'b' } } };
     expect(await get('health/service/Stock?passing=1')).toMatchObject([entry]);
     expect(await callable('stock')).toEqual(['stock%2f1@127.0.0.1 127.0.0.1:81']);
     // The program starts again, and registers as before.
-    expect(await put('agent/service/register', stock)).toEqual(done);
+    expect(await put('agent/service/register', stock)).toMatchObject(done);
     expect(await callable('stock')).toHaveLength(1);
-    expect(await put('agent/check/update/service:stock/1', { Status: 'critical', Output: 'no disk' })).toEqual(done);
+    expect(await put('agent/check/update/service:stock/1', { Status: 'critical', Output: 'no disk' })).toMatchObject(
+      done,
+    );
     expect(await get('agent/checks')).toMatchObject({ 'service:stock/1': { Status: 'critical', Output: 'no disk' } });
     expect(await callable('stock')).toEqual([]);
-    expect(await put('agent/service/deregister/stock/1')).toEqual(done);
+    expect(await put('agent/service/deregister/stock/1')).toMatchObject(done);
     expect(await put('agent/service/deregister/stock/1')).toMatchObject({ status: 404 });
     expect(await get('health/service/stock')).toEqual([]);
   });
@@ -83,23 +56,23 @@ describe('a service registered through the Consul API', () => {
   it('is callable once the HTTP check of its own address passes', async () => {
     let status = 503;
     const seen = new Set<string>();
-    const server = createServer((request, response) => {
+    const port = await serveHttp((request, response) => {
       seen.add(`${request.method} ${request.headers.host} ${String(request.headers['x-key'])} ${request.url}`);
       response.writeHead(status).end();
-    }).listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
+    });
     const url = `http://localhost:${port}/health?a=b`;
     const check = { HTTP: url, Method: 'HEAD', Header: { 'X-Key': ['1'] }, Interval: '1s' };
     await put('agent/service/register', { Name: 'app', Address: '127.0.0.1', Port: 9, Check: check });
-    await until(() => seen.size > 0, 'the first check');
+    await cluster.clock.advanceUntil(() => expect(seen.size).toBeGreaterThan(0), 250);
     expect(await callable('app')).toEqual([]);
     status = 200;
-    await expect.poll(() => callable('app'), { timeout: 20_000 }).toEqual(['app@127.0.0.1 127.0.0.1:9']);
+    await cluster.clock.advanceUntil(
+      async () => expect(await callable('app')).toEqual(['app@127.0.0.1 127.0.0.1:9']),
+      250,
+    );
     expect([...seen]).toEqual([`HEAD localhost:${port} 1 /health?a=b`]);
     expect(await statusesOf('health/service/app')).toEqual(['serfHealth passing', 'service:app passing']);
-    expect(await put('agent/service/deregister/app')).toEqual(done);
-    server.close();
+    expect(await put('agent/service/deregister/app')).toMatchObject(done);
   });
 
   it('is not callable until all its checks pass, even if its TTL check does', async () => {
@@ -108,10 +81,10 @@ describe('a service registered through the Consul API', () => {
       { CheckID: 'refused', TCP: '127.0.0.1:9', Interval: '1s' },
     ];
     await put('agent/service/register', { Name: 'late', Address: '127.0.0.1', Port: 9, Checks: checks });
-    expect(await put('agent/check/pass/own')).toEqual(done);
+    expect(await put('agent/check/pass/own')).toMatchObject(done);
     expect(await statusesOf('health/service/late')).toEqual(['serfHealth passing', 'own passing', 'refused critical']);
     expect(await callable('late')).toEqual([]);
-    expect(await put('agent/service/deregister/late')).toEqual(done);
+    expect(await put('agent/service/deregister/late')).toMatchObject(done);
   });
 
   it('has one instance per address, and moves with its id on the same machine', async () => {
@@ -128,7 +101,7 @@ describe('a service registered through the Consul API', () => {
     await put('agent/service/register', { ...web, name: 'shop', address: '127.0.0.1' });
     expect(await get('agent/services')).toMatchObject({ web: { Service: 'shop' } });
     expect(await get('health/service/site')).toEqual([]);
-    expect(await put('agent/service/deregister/web')).toEqual(done);
+    expect(await put('agent/service/deregister/web')).toMatchObject(done);
     expect(await callable('web')).toHaveLength(2);
   });
 
@@ -140,11 +113,14 @@ describe('a service registered through the Consul API', () => {
     expect(await call('GET', 'agent/health/service/id/mail')).toMatchObject({ status: 503 });
     await put('agent/service/maintenance/mail?enable=false');
     expect(await callable('mail')).toEqual(['mail@127.0.0.1 127.0.0.1:25']);
-    expect(await call('GET', 'agent/health/service/name/mail?format=text')).toEqual({ status: 200, body: 'passing' });
+    expect(await call('GET', 'agent/health/service/name/mail?format=text')).toMatchObject({
+      status: 200,
+      body: 'passing',
+    });
   });
 
   it('is listed but not callable if it has no port', async () => {
-    expect(await put('agent/service/register', { Name: 'Night_Job', Address: '127.0.0.1' })).toEqual(done);
+    expect(await put('agent/service/register', { Name: 'Night_Job', Address: '127.0.0.1' })).toMatchObject(done);
     const service = { Service: 'Night_Job', Address: '127.0.0.1', Port: 0 };
     expect(await get('health/service/Night_Job?passing')).toMatchObject([{ Service: service }]);
     expect(await callable('night_job')).toEqual([]);
@@ -153,7 +129,7 @@ describe('a service registered through the Consul API', () => {
     });
     expect(await get('../sd/prometheus?service=night_job')).toEqual([]);
     const check = { TCP: '127.0.0.1:0', Interval: '1s' };
-    expect(await put('agent/service/register', { Name: 'job', Check: check })).toEqual({
+    expect(await put('agent/service/register', { Name: 'job', Check: check })).toMatchObject({
       status: 400,
       body: containing('Invalid check: port: is 0'),
     });
@@ -176,14 +152,14 @@ describe('a service registered through the Consul API', () => {
 
   it('mirrors another service on its machine through an alias check', async () => {
     const follower = { Name: 'proxy', Port: 2, Check: { AliasService: 'main' } };
-    expect(await put('agent/service/register', follower)).toEqual(done);
+    expect(await put('agent/service/register', follower)).toMatchObject(done);
     expect(await callable('proxy')).toEqual([]);
     await put('agent/service/register', { Name: 'main', Port: 3, Check: { TTL: '60s', Status: 'passing' } });
     expect(await callable('proxy')).toEqual(['proxy@127.0.0.1 127.0.0.1:2']);
     await put('agent/check/fail/service:main');
     expect(await callable('proxy')).toEqual([]);
     await put('agent/check/pass/service:main');
-    expect(await put('agent/service/register', follower)).toEqual(done);
+    expect(await put('agent/service/register', follower)).toMatchObject(done);
     expect(await callable('proxy')).toHaveLength(1);
     await put('agent/service/deregister/main');
     expect(await callable('proxy')).toEqual([]);
@@ -191,17 +167,17 @@ describe('a service registered through the Consul API', () => {
 
   it('shows that its script check is not run, until its owner reports', async () => {
     const script = { Args: ['true'], Interval: '10s' };
-    expect(await put('agent/service/register', { Name: 'job', Port: 1, Check: script })).toEqual(done);
+    expect(await put('agent/service/register', { Name: 'job', Port: 1, Check: script })).toMatchObject(done);
     const check = { Type: 'script', Status: 'critical', Output: containing('Members run no script checks') };
     expect(await get('health/checks/job')).toMatchObject([check]);
     expect(await callable('job')).toEqual([]);
-    expect(await put('agent/check/pass/service:job')).toEqual(done);
+    expect(await put('agent/check/pass/service:job')).toMatchObject(done);
     expect(await callable('job')).toHaveLength(1);
   });
 
   it('is rejected with the field and reason if it is invalid', async () => {
     const wrong = (body: unknown, text: string): Promise<void> =>
-      expect(put('agent/service/register', body)).resolves.toEqual({ status: 400, body: containing(text) });
+      expect(put('agent/service/register', body)).resolves.toMatchObject({ status: 400, body: containing(text) });
     await wrong('{', 'decode failed');
     await wrong([], 'must be an object');
     await wrong({}, 'service name');
@@ -215,20 +191,15 @@ describe('a service registered through the Consul API', () => {
     await wrong({ Name: 'a', Port: 1, Check: { TTL: '1s', Status: 'fine' } }, 'passing');
     expect(await put('agent/check/pass/nothing')).toMatchObject({ status: 404, body: containing('Unknown check ID') });
     expect(await call('GET', 'agent/service/register')).toMatchObject({ status: 405 });
-    expect(await call('GET', 'catalog/node/nothing')).toEqual({ status: 200, body: null });
+    expect(await call('GET', 'catalog/node/nothing')).toMatchObject({ status: 200, body: null });
   });
 
   it('accepts calls while the member is starting, since many clients do not retry', async () => {
-    const first = await freePortRange(4);
-    const starting = startDev(first);
-    const at = `http://127.0.0.1:${first + 3}/v1`;
-    const firstStatus = async (path: string, body: object): Promise<number | undefined> => {
-      let status: number | undefined;
-      const put = async (): Promise<number | undefined> =>
-        (status = (await fetch(`${at}/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status);
-      await expect.poll(put, { timeout: 30_000, interval: 10 }).toBeDefined();
-      return status;
-    };
+    const starting = await planCluster({ configuration: localChecks });
+    const early = consulApi(starting);
+    // Only a refused connection is retried.
+    const firstStatus = async (path: string, body: object) => (await eventually(() => early.put(path, body))).status;
+    starting.startAll();
     const statuses = await Promise.all([
       firstStatus('agent/service/register', { Name: 'early', Port: 80 }),
       firstStatus('catalog/register', { Node: 'other', Address: '127.0.0.2' }),
@@ -236,8 +207,7 @@ describe('a service registered through the Consul API', () => {
       firstStatus('session/create', {}),
     ]);
     expect(statuses).toEqual([200, 200, 200, 200]);
-    expect(await (await fetch(`${at}/catalog/node/dev`)).json()).toMatchObject({ Services: { early: { Port: 80 } } });
-    await (await starting).process.kill();
+    expect((await early.get('catalog/node/a')).body).toMatchObject({ Services: { early: { Port: 80 } } });
   });
 });
 

@@ -1,44 +1,27 @@
 // One service of 10,000 instances on three real members: pages, and snapshots in parts, have every instance once.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { instanceOf, RegistryCaller } from './registry-caller.ts';
+import { instanceOf, RegistryCaller } from '../../e2e/server/registry-caller.ts';
 
 const instances = 10_000;
 /** The maximum batch size. */
 const batch = 1_000;
 
-let directory: string;
-let cluster: Cluster;
-let callers: RegistryCaller[];
+const cluster = await startCluster({ size: 3 });
+const callers = cluster.clientAddresses.map((address) => new RegistryCaller(address));
 const ids = Array.from({ length: instances }, (_, i) => `i${String(i).padStart(5, '0')}`);
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-large-service-'));
-  cluster = new Cluster({ directory, members: await planMembers(3), configuration: slowElections });
-  cluster.startAll();
-  await cluster.leader(50_000);
-  callers = cluster.clientAddresses.map((address) => new RegistryCaller(address));
   // 600 bytes each: more than one page of 4 MiB together.
   const metadata = { filler: 'x'.repeat(500) };
   for (let first = 0; first < instances; first += batch) {
     const items = ids.slice(first, first + batch).map((id) => ({ instance: instanceOf('large', id, { metadata }) }));
     await must(callers[0], 'a member').batchRegister({ items, persistent: true });
   }
-});
-
-afterAll(async () => {
-  for (const caller of callers) caller.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 describe('a service of 10,000 instances', () => {
@@ -66,7 +49,7 @@ describe('a service of 10,000 instances', () => {
       .watch()
       .create({ watchId: 1, service: 'large', once: true })
       .halfClose();
-    await until(async () => reader.code, 'the end of the snapshot');
+    await until(() => reader.code, 'the end of the snapshot');
     const parts = reader.of(1);
     const found = parts.flatMap(({ events }) => events.map(({ instance }) => instance?.spec?.id));
     expect(found).toEqual(ids);
@@ -75,7 +58,7 @@ describe('a service of 10,000 instances', () => {
   });
 
   it('is identical on all members', async () => {
-    const statuses = [...(await cluster.converged(50_000)).values()];
+    const statuses = [...(await cluster.converged()).values()];
     expect(statuses.map((status) => status.instances)).toEqual([instances, instances, instances]);
     expect(new Set(statuses.map(({ stateHash }) => stateHash)).size).toBe(1);
   });

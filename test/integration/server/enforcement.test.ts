@@ -1,49 +1,22 @@
 // Streams opened without enforcement end when permissions are enforced.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { requests } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
 const same = (bytes: Buffer): Buffer => bytes;
 /** Nothing renews these sessions, and they must not expire before enforcement ends them. */
 const openSession = v1.SessionRequest.encode({ open: { ttlMs: 600_000 } }).finish();
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-switched-on-'));
-let cluster: Cluster;
+const cluster = await startCluster({ tls: true, configuration: 'auth: { administrators: [cert:example] }' });
 /** Has a certificate. All others here use plaintext on the machine of the member, and are anonymous. */
-let admin: RollcallClient;
-let grpc: Client;
-let web: string;
-
-beforeAll(async () => {
-  const members = await planMembers(1, true);
-  const { configurations, client } = await makeTls(join(directory, 'tls'), members);
-  const administrators = 'auth: { administrators: [cert:example] }\n';
-  const configuration = new Map([...configurations].map(([id, lines]) => [id, `${administrators}${lines}`]));
-  cluster = new Cluster({ directory, members, configuration });
-  cluster.startAll();
-  const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
-  admin = new RollcallClient({ servers: cluster.clientAddresses, tls, callTimeoutMs: 60_000 });
-  await until(async () => (await admin.status()).featureLevel >= 7 || undefined, 'the feature level');
-  grpc = new Client(cluster.clientAddresses[0] ?? '', credentials.createInsecure());
-  web = `http://127.0.0.1:${members[0]?.web}/api/v1`;
-  await admin.lock('web');
-});
-
-afterAll(async () => {
-  grpc.close();
-  admin.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+const admin = cluster.client();
+const grpc = new Client(cluster.servers, credentials.createInsecure());
+cleanUp(() => grpc.close());
+await admin.lock('web');
 
 interface Opened {
   /** Resolves with the message that ends the stream. */
@@ -89,27 +62,19 @@ async function openKeyWatch(): Promise<Opened> {
 
 /** Waits for a lock that the administrator holds. */
 async function openLockWait(): Promise<Opened> {
-  const own = new RollcallClient({ servers: cluster.clientAddresses });
-  const { leaseId } = await own.grantLease({ ttlMs: 60_000 });
-  own.close();
+  const { leaseId } = await cluster.client({ tls: undefined }).grantLease({ ttlMs: 60_000 });
   const request = Buffer.from(v1.LockRequest.encode({ name: 'web', leaseId }).finish());
-  const wait = (): Promise<string> =>
-    new Promise((resolve) => {
-      grpc.makeUnaryRequest('/rollcall.v1.Locks/Lock', same, same, request, new Metadata(), (error) => {
-        resolve(error?.details ?? 'no error');
-      });
+  const ended = new Promise<string>((resolve) => {
+    grpc.makeUnaryRequest('/rollcall.v1.Locks/Lock', same, same, request, new Metadata(), (error) => {
+      resolve(error?.details ?? 'no error');
     });
-  // On a busy machine, the member may send a waiting caller away for a moment.
-  const ended = wait().then((end) => (end.startsWith('this member has lost contact') ? wait() : end));
-  await until(async () => {
-    const { locks } = await admin.listLocks();
-    return locks[0]?.waiters.length === 1 || undefined;
-  }, 'the wait for the lock');
+  });
+  await until(async () => (await admin.listLocks()).locks[0]?.waiters.length === 1);
   return { ended };
 }
 
 async function openEvents(path: string): Promise<Opened> {
-  const { body } = await fetch(`${web}/${path}`);
+  const { body } = await fetch(`${cluster.webOf()}/api/v1/${path}`);
   const texts = (body ?? new ReadableStream()).pipeThrough(new TextDecoderStream()).getReader();
   await texts.read();
   const readOn = async (): Promise<string> => {

@@ -1,62 +1,23 @@
 // Sessions, the keys that they hold, and transactions of Consul's interface, on a real member.
-import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { consulApi, localChecks } from './consul-api.ts';
 
-let dev: RollcallProcess;
-let url: string;
-let server: string;
-let client: RollcallClient;
-const scratch = new Scratch();
+const cluster = await startCluster({ configuration: localChecks });
+const client = cluster.client();
+const { scratch } = cluster;
+const { call, get, put } = consulApi(cluster);
 
 /** The flags used by Go's locks and semaphores. A JavaScript number would round them. */
 const flagsOfGo = '3304740253564472344';
 const containing = (text: string): string => expect.stringContaining(text) as string;
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-interface Reply {
-  readonly status: number;
-  readonly text: string;
-  readonly index: string;
-  readonly body: unknown;
-}
-
-async function call(method: string, path: string, body?: unknown): Promise<Reply> {
-  const sent = body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) };
-  const response = await fetch(`${url}/v1/${path}`, { method, ...sent });
-  const text = await response.text();
-  const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
-  const index = response.headers.get('x-consul-index') ?? '';
-  return { status: response.status, text, index, body: isJson ? (JSON.parse(text) as unknown) : text };
-}
-
-const get = (path: string): Promise<Reply> => call('GET', path);
-const put = (path: string, body?: unknown): Promise<Reply> => call('PUT', path, body);
-
 async function open(session: object = {}): Promise<string> {
   const { body, status, text } = await put('session/create', { LockDelay: '0s', ...session });
   expect([status, text]).toEqual([200, containing('ID')]);
   return (body as { ID: string }).ID;
 }
-
-beforeAll(async () => {
-  ({ process: dev } = await startDev());
-  const ports = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { server: string; web: string };
-  server = ports.server;
-  url = `http://${ports.web}`;
-  client = new RollcallClient({ servers: [server] });
-  await until(async () => (await client.status()).featureLevel >= 9 || undefined, 'the feature level');
-});
-
-afterAll(async () => {
-  client.close();
-  await dev.kill();
-  scratch.remove();
-});
 
 describe('sessions', () => {
   it('can be created, read, renewed and destroyed', async () => {
@@ -65,7 +26,7 @@ describe('sessions', () => {
     const fromPython = { name: 'job', node: 'db-1', lock_delay: 0.5, ttl: '15.0s', behavior: 'delete', checks: [] };
     await put('catalog/register', { Node: 'db-1', Address: '10.0.0.1' });
     const other = await open(fromPython);
-    const plain = { ID: id, Name: '', Node: 'dev', LockDelay: 15e9, Behavior: 'release', TTL: '' };
+    const plain = { ID: id, Name: '', Node: 'a', LockDelay: 15e9, Behavior: 'release', TTL: '' };
     expect((await get(`session/info/${id}`)).body).toMatchObject([{ ...plain, NodeChecks: ['serfHealth'] }]);
     const named = { ID: other, Name: 'job', Node: 'db-1', Behavior: 'delete', TTL: '15.0s', NodeChecks: [] };
     expect((await get('session/node/db-1')).body).toMatchObject([named]);
@@ -138,14 +99,13 @@ describe('a key', () => {
     await put(`kv/e/leader?acquire=${id}`, 'host-1');
     await put(`kv/e/semaphore?flags=${flagsOfGo}`, '{}');
     await put('kv/e/setting?flags=7', 'stays');
-    const run = (...args: readonly string[]) => cli('--server', server, ...args);
-    const { stderr, stdout } = await run('config', 'export', '--prefix', 'e/');
+    const { stderr, stdout } = await cluster.cli('config export --prefix e/');
     expect([stdout, stderr]).toEqual([containing('stays'), containing('left out 2 keys')]);
     expect(stdout).not.toMatch(/leader|semaphore/);
     const backup = scratch.file('backup');
-    await run('snapshot', 'save', backup);
+    await cluster.must(`snapshot save ${backup}`);
     await call('DELETE', 'kv/e/?recurse');
-    await run('snapshot', 'restore', backup, '--into-running', '--keys', 'e/');
+    await cluster.must(`snapshot restore ${backup} --into-running --keys e/`);
     expect((await get('kv/e/?keys')).body).toEqual(['e/semaphore', 'e/setting']);
     await put(`session/destroy/${id}`);
   });
@@ -257,14 +217,8 @@ describe('a transaction', () => {
     }
     const large = valueOf('x'.repeat(512 * 1024));
     expect((await put('txn', [kv('set', 'l/1', large)])).status).toBe(200);
-    expect(
-      (
-        await put(
-          'txn',
-          ['1', '2'].map((key) => kv('set', `l/${key}`, large)),
-        )
-      ).status,
-    ).toBe(413);
+    const two = ['1', '2'].map((key) => kv('set', `l/${key}`, large));
+    expect((await put('txn', two)).status).toBe(413);
     expect((await get('kv/l/2')).status).toBe(404);
   });
 });
@@ -272,15 +226,10 @@ describe('a transaction', () => {
 describe('the command line with data of Consul clients', () => {
   const flagsMax = '18446744073709551615';
   const backup = scratch.file('consul.rollcall');
-  const save = () => succeed('snapshot', 'save', backup, '--force');
-  const restore = (...flags: readonly string[]) => succeed('snapshot', 'restore', backup, '--into-running', ...flags);
+  const save = () => cluster.must(`snapshot save ${backup} --force`);
+  const restore = (...flags: readonly string[]) =>
+    cluster.must(['snapshot', 'restore', backup, '--into-running', ...flags]);
   const flagsOf = async (key: string) => /"Flags":(\d+)/.exec((await get(`kv/${key}`)).text)?.[1];
-
-  async function succeed(...args: readonly string[]): Promise<string> {
-    const { exitCode, stderr, stdout } = await cli('--server', server, ...args);
-    expect({ exitCode, stderr, stdout }).toEqual({ exitCode: 0, stderr, stdout });
-    return stdout;
-  }
 
   it('restores keys that nobody held, with their exact flags', async () => {
     const id = await open();
@@ -338,11 +287,10 @@ describe('the command line with data of Consul clients', () => {
 
   it.each(['yaml', 'json'])('keeps large flags through set, and export and import as %s', async (format) => {
     await put(`kv/wide/k?flags=${flagsMax}`, 'old');
-    await succeed('config', 'set', 'wide/k', 'new');
-    const file = scratch.file(`wide.${format}`);
-    writeFileSync(file, await succeed('config', 'export', '--prefix', 'wide/', '--format', format));
+    await cluster.must('config set wide/k new');
+    const file = scratch.write(`wide.${format}`, await cluster.must(`config export --prefix wide/ --format ${format}`));
     await call('DELETE', 'kv/wide/k');
-    await succeed('config', 'import', file, '--prefix', 'wide/');
+    await cluster.must(`config import ${file} --prefix wide/`);
     expect([await flagsOf('wide/k'), (await get('kv/wide/k?raw')).text]).toEqual([flagsMax, 'new']);
   });
 });

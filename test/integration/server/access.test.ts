@@ -1,33 +1,39 @@
 // Access control on a real member: no method and no credential grants more than the rules allow.
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { renameSync, writeFileSync } from 'node:fs';
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { allMethods, type Method } from '../../../src/registry/api/methods/all.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import type { RegistrationOptions } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { requests } from '../../kit/support/api/methods.ts';
+import { consulApi } from './consul-api.ts';
 
 const { v1 } = rollcall;
 const day = 86_400_000;
-let directory: string;
-let cluster: Cluster;
-let address: string;
-let admin: RollcallClient;
 const issuer = 'https://kubernetes.test';
-/** The token that this issuer gives a service account. */
-let signed: (audience: string) => Promise<string>;
+const { privateKey, publicKey } = await generateKeyPair('ES256');
+const cluster = await startCluster();
+const { clock, scratch } = cluster;
 /** The text of each token, by its name. */
 const tokens = new Map<string, string>();
 
 function clientOf(name: string): RollcallClient {
-  return new RollcallClient({ servers: address, token: tokens.get(name) ?? '', failFast: true, callTimeoutMs: 20_000 });
+  return cluster.client({ token: tokens.get(name) ?? '', failFast: true });
+}
+
+/** The token that the issuer gives a service account. */
+function signed(audience: string): Promise<string> {
+  return new SignJWT({})
+    .setProtectedHeader({ alg: 'ES256', kid: 'k' })
+    .setIssuer(issuer)
+    .setSubject('system:serviceaccount:shop:web')
+    .setAudience(audience)
+    .setExpirationTime('1d')
+    .sign(privateKey);
 }
 
 function registration(service: string, id = 'a', namespace = 'default'): RegistrationOptions {
@@ -41,41 +47,23 @@ const reasonOf = (call: Promise<unknown>): Promise<string> =>
     (error: { readonly reason: string }) => error.reason,
   );
 
+// Create the first tokens while anonymous callers are administrators.
+const { access: bootstrap } = cluster.client();
+for (const name of ['root', 'web', 'reader', 'none', 'other', 'keys', 'revoked']) {
+  tokens.set(name, (await bootstrap.createToken({ name, ttlMs: day })).token);
+}
+tokens.set('expired', (await bootstrap.createToken({ name: 'expired', ttlMs: 1 })).token);
+await bootstrap.revokeToken('revoked');
+await cluster.kill('a', 'SIGTERM');
+scratch.write('keys.json', JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), kid: 'k', alg: 'ES256' }] }));
+const trusted = `{ issuer: "${issuer}", audience: rollcall, algorithms: [ES256], keys: keys.json }`;
+cluster.reconfigure('a', `auth: { administrators: [token:root], jwt: [${trusted}] }`);
+cluster.reconfigure('a', `audit: { file: ${scratch.file('audit.jsonl')} }`);
+cluster.start('a');
+await cluster.ready();
+const admin = clientOf('root');
+
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-access-'));
-  const { privateKey, publicKey } = await generateKeyPair('ES256');
-  const keys = [{ ...(await exportJWK(publicKey)), kid: 'k', alg: 'ES256' }];
-  writeFileSync(join(directory, 'keys.json'), JSON.stringify({ keys }));
-  signed = (audience) =>
-    new SignJWT({})
-      .setProtectedHeader({ alg: 'ES256', kid: 'k' })
-      .setIssuer(issuer)
-      .setSubject('system:serviceaccount:shop:web')
-      .setAudience(audience)
-      .setExpirationTime('1h')
-      .sign(privateKey);
-  const trusted = `{ issuer: "${issuer}", audience: rollcall, algorithms: [ES256], keys: keys.json }`;
-  const auth = `auth:\n  administrators: [token:root]\n  jwt:\n    - ${trusted}\n`;
-  const configuration = `${auth}audit:\n  file: audit.jsonl\n`;
-  const members = await planMembers(1, true);
-  // Create the first tokens while anonymous callers are administrators.
-  const open = new Cluster({ directory, members, configuration: 'auth: {administrators: [anonymous]}\n' });
-  open.startAll();
-  await open.leader(60_000);
-  address = open.clientAddresses.join(',');
-  const anybody = new RollcallClient({ servers: address });
-  await until(async () => (await anybody.status()).featureLevel >= 8 || undefined, 'the feature level');
-  for (const name of ['root', 'web', 'reader', 'none', 'other', 'keys', 'revoked']) {
-    tokens.set(name, (await anybody.access.createToken({ name, ttlMs: day })).token);
-  }
-  tokens.set('expired', (await anybody.access.createToken({ name: 'expired', ttlMs: 1 })).token);
-  await anybody.access.revokeToken('revoked');
-  anybody.close();
-  await open.stop();
-  cluster = new Cluster({ directory, members, configuration });
-  cluster.startAll();
-  await cluster.leader(60_000);
-  admin = clientOf('root');
   const rule = (service: string, ...verbs: ('read' | 'register')[]) => ({ service, verbs });
   await admin.access.putRole({ name: 'web', rules: [rule('web', 'read', 'register')], identities: ['token:web'] });
   await admin.access.putRole({ name: 'reader', rules: [rule('*', 'read')], identities: ['token:reader'] });
@@ -94,12 +82,6 @@ beforeAll(async () => {
   await admin.listServices();
 });
 
-afterAll(async () => {
-  admin.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
-
 /** How a call ends: a status, or the error within the response of a watch. */
 async function outcome(
   grpc: Client,
@@ -110,18 +92,17 @@ async function outcome(
   if (token !== undefined) metadata.set('authorization', `Bearer ${token}`);
   const same = (bytes: Buffer): Buffer => bytes;
   const request = Buffer.from(requests[method]);
-  const deadline = Date.now() + 20_000;
   const nameOf = (code: number): string => status[code] ?? String(code);
   if (shape === 'unary') {
     return new Promise((resolve) => {
-      grpc.makeUnaryRequest(path, same, same, request, metadata, { deadline }, (error) => {
+      grpc.makeUnaryRequest(path, same, same, request, metadata, (error) => {
         resolve(error === null ? 'OK' : nameOf(error.code));
       });
     });
   }
   if (shape === 'server-stream') {
     return new Promise((resolve) => {
-      const stream = grpc.makeServerStreamRequest(path, same, same, request, metadata, { deadline });
+      const stream = grpc.makeServerStreamRequest(path, same, same, request, metadata);
       stream.on('data', () => {
         resolve('OK');
         stream.cancel();
@@ -130,7 +111,7 @@ async function outcome(
     });
   }
   return new Promise((resolve) => {
-    const stream = grpc.makeBidiStreamRequest(path, same, same, metadata, { deadline });
+    const stream = grpc.makeBidiStreamRequest(path, same, same, metadata);
     stream.on('data', (bytes: Buffer) => {
       if (method === 'Follow') {
         const { errorStatus, followId } = v1.FollowResponse.decode(bytes);
@@ -191,7 +172,7 @@ describe('each method', () => {
   };
 
   it.each(Object.keys(allowed))('allows %s only the permitted methods', async (name) => {
-    const grpc = new Client(address, credentials.createInsecure(), { 'grpc.enable_retries': 0 });
+    const grpc = new Client(cluster.servers, credentials.createInsecure(), { 'grpc.enable_retries': 0 });
     const token = name === 'nobody' ? undefined : (tokens.get(name) ?? `rct_${'x'.repeat(43)}`);
     const refused: string[] = [];
     for (const method of allMethods) {
@@ -214,8 +195,6 @@ describe('a caller with permissions on some services', () => {
     const other = clientOf('other');
     expect((await other.listNamespaces()).namespaces.map(({ namespace }) => namespace)).toEqual(['other']);
     expect((await other.listServices({ namespace: 'default' })).services).toEqual([]);
-    web.close();
-    other.close();
   });
 
   it('sees only these in hosts, search results and drains', async () => {
@@ -227,7 +206,6 @@ describe('a caller with permissions on some services', () => {
     expect(await other.searchInstances({ text: 'a' })).toMatchObject({ services: own, instances: own });
     expect((await other.listHosts()).hosts).toMatchObject([{ registered: 1 }]);
     for (const namespace of ['default', 'other']) await admin.undrain('web', { namespace, selector });
-    other.close();
   });
 
   it('cannot write or watch beyond them, even in a batch or a session', async () => {
@@ -242,7 +220,6 @@ describe('a caller with permissions on some services', () => {
     expect(await reasonOf(web.watch({ servicePrefix: 'web', once: true }).next())).toBe('PERMISSION_DENIED');
     expect(await reasonOf(web.watch({ service: 'web', once: true }).next())).toBe('OK');
     expect((await admin.discover({ service: 'web' })).instances.map(({ id }) => id)).toEqual(['a']);
-    web.close();
   });
 
   it('cannot use the leases of others', async () => {
@@ -254,7 +231,6 @@ describe('a caller with permissions on some services', () => {
     const mine = await web.grantLease({ ttlMs: 60_000 });
     expect(await reasonOf(web.revokeLease({ leaseId: mine.leaseId }))).toBe('OK');
     expect(await reasonOf(admin.revokeLease({ leaseId }))).toBe('OK');
-    web.close();
   });
 });
 
@@ -265,22 +241,20 @@ it('a token of a trusted issuer identifies its service account, unless it is for
     { verbs: ['read'], key: 'default/web*' },
   ] as const;
   await admin.access.putRole({ name: 'account', rules, identities: [identity] });
-  const account = new RollcallClient({ servers: address, token: await signed('rollcall') });
+  const account = cluster.client({ token: await signed('rollcall') });
   expect(await account.access.whoAmI()).toMatchObject({ identity, problem: '' });
   expect((await account.discover({ service: 'web' })).known).toBe(true);
   expect((await account.watch({ service: 'web' }).next()).value?.kind).toBe('snapshot');
   expect(await reasonOf(account.config.watch({ prefix: 'web' }).next())).toBe('OK');
   expect(await reasonOf(account.discover({ service: 'db' }))).toBe('PERMISSION_DENIED');
-  account.close();
-  const other = new RollcallClient({ servers: address, token: await signed('vault') });
+  const other = cluster.client({ token: await signed('vault') });
   expect(await reasonOf(other.discover({ service: 'web' }))).toBe('UNAUTHENTICATED');
-  other.close();
 });
 
 it('metrics of services show each caller what it may read', async () => {
   const scrape = async (token?: string): Promise<string> => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/metrics/services`, { headers });
+    const response = await fetch(`${cluster.webOf()}/metrics/services`, { headers });
     const text = await response.text();
     if (!response.ok) return `${response.status} ${text}`;
     const lines = text.matchAll(/^rollcall_service_callable_instances\{namespace="(.+)",service="(.+)"\} 1$/gm);
@@ -317,16 +291,16 @@ it('only permitted callers can read, compare and write keys', async () => {
 
 it('a session keeps its instances while its token expires or is revoked, if the file has the next one', async () => {
   const name = 'renewed';
-  const tokenFile = join(directory, 'renewed.token');
+  const tokenFile = scratch.file('renewed.token');
   const give = ({ token }: { readonly token: string }): void => {
     writeFileSync(`${tokenFile}.new`, token);
     renameSync(`${tokenFile}.new`, tokenFile);
   };
   const rules = [{ service: name, verbs: ['read', 'register'] as const }];
   await admin.access.putRole({ name, rules, identities: [`token:${name}`] });
-  const first = await admin.access.createToken({ name, ttlMs: 6_000 });
+  const first = await admin.access.createToken({ name, ttlMs: 60_000 });
   give(first);
-  const client = new RollcallClient({ servers: address, tokenFile });
+  const client = cluster.client({ tokenFile });
   const broken: string[] = [];
   const lost: string[] = [];
   const session = client.openSession({
@@ -338,21 +312,20 @@ it('a session keeps its instances while its token expires or is revoked, if the 
   const register = (id: string) => session.register({ service: name, id, endpoints });
   await register('a');
   give(await admin.access.createToken({ name, ttlMs: day, renew: true }));
-  await until(async () => broken.length === 1 || undefined, 'the end of the first stream');
-  expect(Date.now()).toBeGreaterThanOrEqual(first.expiresMs);
+  await clock.advanceUntil(() => expect(broken).toHaveLength(1));
+  expect(clock.wallMs()).toBeGreaterThanOrEqual(first.expiresMs);
   await register('b');
   give(await admin.access.createToken({ name, ttlMs: day, renew: true }));
   // The first one has expired, and was removed.
   const [second, third] = (await admin.access.tokens()).filter((token) => token.name === name);
   expect(third).toBeDefined();
   expect(await admin.access.revokeToken({ id: second?.id ?? '' })).toBe(true);
-  await until(async () => broken.length === 2 || undefined, 'the end of the second stream');
+  await until(() => broken.length === 2, 'the end of the second stream');
   await register('c');
   const { changes } = await admin.history({ service: name });
   expect(changes.map(({ key, kind }) => `${key.id} ${kind}`)).toEqual(['c registered', 'b registered', 'a registered']);
   expect(broken).toEqual([expect.stringContaining('has expired'), expect.stringContaining('was revoked')]);
   expect(lost).toEqual([]);
-  client.close();
 });
 
 describe('a change of permissions', () => {
@@ -364,7 +337,6 @@ describe('a change of permissions', () => {
     await watch.next();
     await admin.access.deleteRole('late');
     expect(await reasonOf(watch.next())).toBe('PERMISSION_DENIED');
-    none.close();
   });
 
   it('ends the open streams of a revoked token', async () => {
@@ -376,18 +348,18 @@ describe('a change of permissions', () => {
     expect((await watch.next()).value?.kind).toBe('snapshot');
     await admin.access.revokeToken('brief');
     expect(await reasonOf(watch.next())).toBe('UNAUTHENTICATED');
-    brief.close();
   });
 
   it('ends the streams of a token that expires', async () => {
     const rules = [{ service: 'web', verbs: ['read'] as const }];
     await admin.access.putRole({ name: 'short', rules, identities: ['token:short'] });
-    const { token } = await admin.access.createToken({ name: 'short', ttlMs: 6_000 });
-    const short = new RollcallClient({ servers: address, token });
+    const { token } = await admin.access.createToken({ name: 'short', ttlMs: 60_000 });
+    const short = cluster.client({ token });
     const watch = short.watch({ service: 'web' });
     expect((await watch.next()).value?.kind).toBe('snapshot');
-    expect(await reasonOf(watch.next())).toBe('UNAUTHENTICATED');
-    short.close();
+    const ended = reasonOf(watch.next());
+    await clock.advance(60_000);
+    expect(await ended).toBe('UNAUTHENTICATED');
   });
 
   it('ends a watch whose permission was revoked, and leaves others alone', async () => {
@@ -404,26 +376,13 @@ describe('a change of permissions', () => {
     await admin.setStatus({ service: 'web', id: 'a', status: 'draining' });
     expect((await kept.next()).value?.kind).toBe('delta');
     expect(interrupted).toEqual([]);
-    none.close();
-    reader.close();
   });
 });
 
 it('sessions and transactions of Consul are checked key by key, and a session belongs to its opener', async () => {
-  const call = async (
-    name: string,
-    method: string,
-    path: string,
-    body?: unknown,
-  ): Promise<readonly [number, string]> => {
-    const headers = { 'x-consul-token': tokens.get(name) ?? '' };
-    const sent = body === undefined ? {} : { body: JSON.stringify(body) };
-    const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/v1/${path}`, {
-      method,
-      headers,
-      ...sent,
-    });
-    return [response.status, await response.text()];
+  const call = async (name: string, method: string, path: string, body?: unknown) => {
+    const reply = await consulApi(cluster, tokens.get(name)).call(method, path, body);
+    return [reply.status, reply.text] as const;
   };
   const statusOf = async (...args: Parameters<typeof call>): Promise<number> => (await call(...args))[0];
   const own = { Verb: 'set', Key: 'web/own' };
@@ -466,23 +425,19 @@ it('the history and the audit log record who changed what, but no token', async 
   const web = clientOf('web');
   await web.register(registration('web', 'audited'));
   await web.deregister({ service: 'web', id: 'audited', reason: 'no longer needed' });
-  web.close();
   const { changes } = await admin.history({ service: 'web', id: 'audited' });
   expect(changes.map(({ identity, kind, reason }) => [kind, identity, reason])).toEqual([
     ['removed', 'token:web', 'no longer needed'],
     ['registered', 'token:web', ''],
   ]);
-  const lines = await until(async () => {
-    const text = readFileSync(join(directory, 'audit.jsonl'), 'utf8');
-    return text.includes('no longer needed') ? text : undefined;
-  }, 'the audit log');
+  await until(() => scratch.read('audit.jsonl').includes('no longer needed'));
+  const lines = scratch.read('audit.jsonl');
   expect(lines).toContain('"actor":"token:web"');
   expect(lines).toContain('PERMISSION_DENIED');
-  const log = readFileSync(cluster.logFileOf('a'), 'utf8');
-  const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[0]?.http}/metrics`)).text();
+  const metrics = await (await fetch(`${cluster.httpOf()}/metrics`)).text();
   const told: readonly string[] = [
     lines,
-    log,
+    cluster.logOf('a'),
     metrics,
     JSON.stringify(await admin.status()),
     JSON.stringify(await admin.access.tokens()),

@@ -1,52 +1,26 @@
 // One of three real members is left. Calls that need a quorum fail with advice; the others are served.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { ServiceError } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { describe, expect, it } from 'vitest';
+import { fastElections, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { eventually, until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { detailsOf, failureOf } from '../../kit/doubles/grpc-harness.ts';
-import { despiteElections, instanceOf, RegistryCaller } from './registry-caller.ts';
+import { despiteElections, instanceOf, RegistryCaller } from '../../e2e/server/registry-caller.ts';
 
 const stale = rollcall.v1.Consistency.CONSISTENCY_STALE;
 
-let directory: string;
-let cluster: Cluster;
-let caller: RegistryCaller;
-let left: string;
-let leaseId: number;
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-no-quorum-'));
-  cluster = new Cluster({ directory, members: await planMembers(3) });
-  cluster.startAll();
-  const leader = await cluster.leader(50_000);
-  const plan = must(
-    cluster.members.find(({ id }) => id !== leader),
-    'a follower',
-  );
-  left = plan.id;
-  caller = new RegistryCaller(`127.0.0.1:${plan.client}`);
-  const response = await despiteElections(() =>
-    caller.register({ instance: instanceOf('left', 'before'), ttlMs: 3_600_000, requestId: 'before' }),
-  );
-  leaseId = response.leaseId;
-  await Promise.all(cluster.members.filter(({ id }) => id !== left).map(({ id }) => cluster.kill(id, 'SIGKILL')));
-  await until(async () => {
-    const status = await cluster.statusOf(left);
-    return status?.leaderId === '' ? true : undefined;
-  }, 'a member that knows no leader');
-});
-
-afterAll(async () => {
-  caller.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+const cluster = await startCluster({ size: 3, configuration: fastElections });
+const leader = await cluster.leader();
+const [left = '', other = ''] = cluster.members.map(({ id }) => id).filter((id) => id !== leader);
+const caller = new RegistryCaller(cluster.addressOf(left));
+const { leaseId } = await despiteElections(() =>
+  caller.register({ instance: instanceOf('left', 'before'), ttlMs: 3_600_000, requestId: 'before' }),
+);
+for (const id of [other, leader]) await cluster.kill(id, 'SIGTERM');
+// The leader hands over as it stops, and its successor steps down after an election timeout.
+await cluster.clock.advance(3_000);
+await until(async () => (await cluster.statusOf(left))?.leaderId === '');
 
 const key = { service: 'left', id: 'before' };
 const instance = instanceOf('left', 'new');
@@ -90,21 +64,13 @@ describe('a member without a quorum', () => {
   });
 
   it('reports itself unhealthy, with the reason', async () => {
-    const { http } = must(
-      cluster.members.find(({ id }) => id === left),
-      'member',
-    );
-    const health = await fetch(`http://127.0.0.1:${http}/healthz`);
+    const health = await fetch(`${cluster.httpOf(left)}/healthz`);
     expect([health.status, await health.json()]).toMatchObject([503, { reason: 'no-leader', leader: '' }]);
     const notServing = Buffer.from([0x08, 2]);
     expect(await caller.raw.unary('/grpc.health.v1.Health/Check', Buffer.alloc(0))).toEqual(notServing);
     const away = cluster.members.flatMap(({ id }) => (id === left ? [] : [id])).join(' ');
-    await until(() => {
-      const log = readFileSync(cluster.logFileOf(left), 'utf8');
-      const isTold =
-        log.includes('"msg":"does not serve: no leader is known') && log.includes(`"unreachable":"${away}"`);
-      return Promise.resolve(isTold ? true : undefined);
-    }, 'a line in its log');
+    await expect.poll(() => cluster.logOf(left)).toContain('"msg":"does not serve: no leader is known');
+    await expect.poll(() => cluster.logOf(left)).toContain(`"unreachable":"${away}"`);
     const status = must(await cluster.statusOf(left, 10_000), 'status');
     expect(status.members.map(({ reachable }) => reachable).filter(Boolean)).toEqual([true]);
   });
@@ -112,14 +78,9 @@ describe('a member without a quorum', () => {
   it('recovers when a peer returns, with no data lost and no rejected write applied', async () => {
     const reader = caller.watch().create({ watchId: 1, service: 'left', consistency: stale });
     await reader.sent(1, 1);
-    const back = must(
-      cluster.members.find(({ id }) => id !== left),
-      'member',
-    );
-    cluster.start(back.id);
-    await cluster.leader(50_000);
-    const found = await until(() =>
-      caller.discover({ service: 'left' }).catch(() => undefined), 'a linearizable answer');
+    cluster.start(other);
+    await cluster.leader();
+    const found = await eventually(() => caller.discover({ service: 'left' }));
     expect(found.instances.map(({ spec }) => spec?.id)).toEqual(['before']);
     await despiteElections(() => caller.register({ instance, persistent: true, requestId: 'new' }));
     expect(await reader.sent(1, 2)).toEqual(['snapshot +before', 'delta +new']);

@@ -1,27 +1,19 @@
 // Replaces the CAs of a running cluster as docs/operating/tls.md says.
-import { copyFileSync, cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { blocksOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';
-import { runCommand } from '../../kit/processes/command.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { sleep, until } from '../../kit/fixtures/waiting.ts';
-import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { readText } from '../../kit/project/project.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-rotation-'));
-/** The operator's folder. */
-const folder = join(directory, 'operator');
-/** What members and clients read: the same folders, as they were copied last. */
-const machines = join(directory, 'machines');
-const onMachine = (text: string): string => text.replaceAll(folder, machines);
-const cleanups: (() => unknown)[] = [() => rmSync(directory, { recursive: true, force: true })];
-afterAll(async () => {
-  for (const cleanup of cleanups.reverse()) await cleanup();
-});
+const cluster = await startCluster({ size: 3, tls: true });
+/** What members and clients read. */
+const machines = cluster.scratch.file('tls');
+/** The operator's folder, from which changed files are copied to the machines. */
+const folder = cluster.scratch.file('operator');
+cpSync(machines, folder, { recursive: true });
 
 /** The commands of the page, and the files that it tells to copy after each. */
 function stepsOfPage(): { readonly command: string; readonly files: readonly string[] }[] {
@@ -41,25 +33,6 @@ function copyToMachines(files: readonly string[]): void {
   }
 }
 
-type Files = Readonly<Record<'ca' | 'certificate' | 'key', string>>;
-
-async function startCluster(): Promise<{ readonly cluster: Cluster; readonly tls: Files }> {
-  const members = await planMembers(3);
-  const { configurations, client } = await makeTls(folder, members);
-  cpSync(folder, machines, { recursive: true });
-  const configuration = new Map([...configurations].map(([id, text]) => [id, onMachine(text)]));
-  const cluster = new Cluster({ directory, members, configuration });
-  cleanups.push(() => cluster.stop());
-  cluster.startAll();
-  await cluster.leader(60_000);
-  const tls = {
-    ca: onMachine(client.ROLLCALL_CA),
-    certificate: onMachine(client.ROLLCALL_CERTIFICATE),
-    key: onMachine(client.ROLLCALL_KEY),
-  };
-  return { cluster, tls };
-}
-
 const instance = (service: string, id: string) => ({
   service,
   id,
@@ -67,10 +40,8 @@ const instance = (service: string, id: string) => ({
 });
 
 /** Starts continuous client load. A failed call ends it, and `stop` then rejects. */
-async function startLoad(servers: readonly string[], tls: Files) {
-  const clients = [1, 2, 3, 4].map(() => new RollcallClient({ servers, tls }));
-  const [writer, reader, watcher, holder] = clients as [RollcallClient, RollcallClient, RollcallClient, RollcallClient];
-  cleanups.push(() => clients.forEach((client) => client.close()));
+async function startLoad() {
+  const [writer, reader, watcher, holder] = [cluster.client(), cluster.client(), cluster.client(), cluster.client()];
   const lost: string[] = [];
   const session = holder.openSession({ onLost: ({ cause }) => lost.push(`the session: ${cause}`) });
   await session.register(instance('held', 'a'));
@@ -103,34 +74,39 @@ async function startLoad(servers: readonly string[], tls: Files) {
     isOver = true;
     watch.close();
     await running;
-    return { calls, lost };
+    return lost;
   };
-  return { stop };
+  /** Resolves once each kind of call has succeeded ten more times. */
+  const progress = async () => {
+    const before = Object.values(calls);
+    await Promise.race([
+      running,
+      until(() => Object.values(calls).every((count, i) => count >= (before[i] ?? 0) + 10)),
+    ]);
+  };
+  return { progress, stop };
 }
 
 it('CAs are rotated under load without failed calls or data loss, and the old ones are rejected', async () => {
-  const { cluster, tls } = await startCluster();
-  const { ca } = tls;
-  const old = { ca, certificate: readFileSync(tls.certificate, 'utf8'), key: readFileSync(tls.key, 'utf8') };
+  const { ca, certificate, key } = cluster.tls;
   // It stays connected, and never gets a new certificate.
-  const late = new RollcallClient({ servers: cluster.clientAddresses, tls: old });
-  cleanups.push(() => late.close());
-  const load = await startLoad(cluster.clientAddresses, tls);
-  const renewals = (): number[] =>
-    cluster.members.map(({ id }) => readFileSync(cluster.logFileOf(id), 'utf8').split('uses renewed').length);
+  const late = cluster.client({
+    tls: { ca, certificate: readFileSync(certificate, 'utf8'), key: readFileSync(key, 'utf8') },
+  });
+  const load = await startLoad();
+  const renewals = (): number[] => cluster.members.map(({ id }) => cluster.logOf(id).split('uses renewed').length);
   const steps = stepsOfPage();
   expect(steps.length).toBe(3);
   for (const { command, files } of steps) {
     await late.discover({ service: 'held' });
-    await runCommand([...command.split(' ').slice(1), '--directory', folder], 60_000);
+    expect(await cli(...command.split(' ').slice(1), '--directory', folder)).toMatchObject({ exitCode: 0 });
     const before = renewals();
     copyToMachines(files);
-    await until(async () =>
-      renewals().every((count, i) => count > (before[i] ?? 0)) ? true : undefined, 'all members to use the new files');
+    await cluster.clock.advanceUntil(() => expect(renewals().filter((count, i) => count === before[i])).toEqual([]));
+    await load.progress();
   }
   await expect(late.discover({ service: 'held' })).rejects.toThrow('is not accepted');
-  await cluster.whole(60_000);
-  const { calls, lost } = await load.stop();
-  expect(lost).toEqual([]);
-  expect(Math.min(...Object.values(calls))).toBeGreaterThan(20);
+  // Each member accepts a new connection, and reaches the leader for a linearizable read.
+  for (const servers of cluster.clientAddresses) await cluster.client({ servers }).discover({ service: 'held' });
+  expect(await load.stop()).toEqual([]);
 });

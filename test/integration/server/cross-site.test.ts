@@ -1,12 +1,12 @@
 // Cross-site requests to the `listen.web` port of a real member.
 import { request } from 'node:http';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 
-let dev: RollcallProcess;
-let web: URL;
+const web = new URL((await startCluster()).webOf());
+const { body: listing } = await get('/nothing');
 /** As the member itself lists them. */
-let paths: readonly string[];
+const paths = ['/nothing', ...[...listing.matchAll(/^ {2}(\/\S*) /gm)].map(([, path = '']) => path)];
 
 /** Allows any header, unlike `fetch`, which sets its own `Host`. */
 function get(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ status: number; body: string }> {
@@ -33,15 +33,6 @@ async function refusing(headers: Readonly<Record<string, string>>): Promise<read
   for (const path of paths) if ((await get(path, headers)).status === 403) refused.push(path);
   return refused;
 }
-
-beforeAll(async () => {
-  ({ process: dev } = await startDev());
-  web = new URL(`http://${(JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string }).web}`);
-  const { body } = await get('/nothing');
-  paths = ['/nothing', ...[...body.matchAll(/^ {2}(\/\S*) /gm)].map(([, path = '']) => path)];
-});
-
-afterAll(() => dev.kill());
 
 // These need no permission, and the web UI must load under any name to ask for a token.
 const forAnybody = ['/nothing', '/', '/ui', '/ui/', '/api/v1/openapi.json'];

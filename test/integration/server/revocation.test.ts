@@ -1,21 +1,24 @@
 // A leaked client certificate, on three members with TLS.
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { SystemClock } from '../../../src/base/system-clock.ts';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { slowElections } from '../../kit/cluster/test-cluster.ts';
-import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 
-const scratch = new Scratch();
-const directory = scratch.file('cluster');
+const cluster = await startCluster({
+  size: 3,
+  tls: true,
+  configuration: (id) => `auth: { administrators: [cert:operator] }\naudit: { file: ${id}.jsonl }`,
+});
+const { scratch } = cluster;
+const directory = scratch.file('tls');
 const folder = new ClusterFolder(directory, Date.now());
-let cluster: Cluster;
-let follower: string;
+await folder.addClient('operator', []);
+const follower = (await cluster.leader()) === 'a' ? 'b' : 'a';
+const server = cluster.addressOf(follower);
 
 const filesIn = (at: string) => ({
   ca: join(at, 'ca.crt'),
@@ -25,7 +28,7 @@ const filesIn = (at: string) => ({
 const own = (name: string): string => join(directory, 'clients', name);
 const as = (at: string, ...args: string[]) => {
   const flags = Object.entries(filesIn(at)).flatMap(([name, path]) => [`--${name}`, path]);
-  return cli(...args, '--server', follower, '--timeout', '60s', ...flags);
+  return cluster.cli([...args, '--server', server, ...flags]);
 };
 const operator = (...args: string[]) => as(own('operator'), ...args);
 
@@ -35,38 +38,13 @@ async function leak(name: string): Promise<string> {
   return scratch.file(name);
 }
 
-function clientWith(at: string): RollcallClient {
-  const client = new RollcallClient({ servers: cluster.clientAddresses, tls: filesIn(at), callTimeoutMs: 60_000 });
-  onTestFinished(() => client.close());
-  return client;
-}
+const clientWith = (at: string): RollcallClient => cluster.client({ tls: filesIn(at) });
 
 const identityOf = (client: RollcallClient): Promise<string> =>
   client.access.whoAmI().then(
     ({ identity }) => identity,
     (error: Error) => error.message,
   );
-
-beforeAll(async () => {
-  await folder.addAuthorities();
-  await folder.addClient('operator', []);
-  const members = await planMembers(3);
-  const configuration = new Map<string, string>();
-  for (const member of members) {
-    const tls = await tlsConfigurationOf(folder, member);
-    const audit = `audit:\n  file: ${member.client}.jsonl\n`;
-    configuration.set(member.id, `${tls}${slowElections}${audit}auth:\n  administrators: [cert:operator]\n`);
-  }
-  cluster = new Cluster({ directory: scratch.path, members, configuration });
-  cluster.startAll();
-  const leader = await cluster.leader(60_000);
-  follower = `127.0.0.1:${members.find(({ id }) => id !== leader)?.client}`;
-});
-
-afterAll(async () => {
-  await cluster.stop();
-  scratch.remove();
-});
 
 it('ends the streams of a leaked certificate, while its service goes on with the renewed one', async () => {
   const thief = clientWith(await leak('web'));
@@ -88,6 +66,8 @@ it('accepts a certificate that is issued right afterwards, also in a client that
   const client = clientWith(await leak('ci'));
   await operator('certs', 'revoke', 'cert:ci');
   await expect.poll(() => identityOf(client)).toContain('was revoked');
+  // The command dates the certificate, so it needs the time of the members.
+  vi.spyOn(SystemClock.prototype, 'wallMs').mockImplementation(() => cluster.clock.wallMs());
   await cli('certs', 'renew', 'ci', '--directory', directory);
   cpSync(own('ci'), scratch.file('ci'), { recursive: true });
   await expect.poll(() => identityOf(client)).toBe('cert:ci');
@@ -97,11 +77,10 @@ it('audits calls with a revoked certificate, an unknown token or no credential',
   const copy = await leak('mail');
   await operator('certs', 'revoke', 'cert:mail');
   await expect.poll(async () => (await as(copy, 'discover', 'db')).stderr).toContain('was revoked');
-  const token = scratch.file('unknown.token');
-  writeFileSync(token, 'planted-secret');
+  const token = scratch.write('unknown.token', 'planted-secret');
   for (const flags of [[], ['--token-file', token]])
-    await cli('discover', 'db', '--server', follower, '--ca', filesIn(copy).ca, ...flags);
-  const audit = () => readFileSync(scratch.file(`${follower.split(':')[1]}.jsonl`), 'utf8');
+    await cli('discover', 'db', '--server', server, '--ca', filesIn(copy).ca, ...flags);
+  const audit = () => scratch.read(`${follower}.jsonl`);
   for (const [actor, message] of [
     ['cert:mail', 'was revoked'],
     ['anonymous', 'needs a client certificate'],
@@ -131,7 +110,7 @@ it('says what a revocation or its removal leaves as it is', async () => {
   const earlier = filesIn(await leak('batch')).certificate;
   await operator('certs', 'revoke', 'batch');
   const later = filesIn(own('batch')).certificate;
-  await new ClusterFolder(directory, Date.now() + 60_000).renew('batch');
+  await new ClusterFolder(directory, cluster.clock.wallMs() + 60_000).renew('batch');
   for (const [chosen, expected] of [
     [['--file', earlier], outcome(6, 'are still revoked')],
     [['batch', '--serial', '1f'], outcome(6, 'are still revoked')],

@@ -1,17 +1,11 @@
 // What a new user sends first: a service, a port and a time to live, from each kind of client.
-import { afterAll, describe, expect, inject, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { RegistryCaller } from './registry-caller.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { RegistryCaller } from '../../e2e/server/registry-caller.ts';
 
-const servers = inject('members').split(',');
-const client = new RollcallClient({ servers });
-const caller = new RegistryCaller(must(servers[0], 'a member'));
-
-afterAll(() => {
-  client.close();
-  caller.close();
-});
+const cluster = await startCluster();
+const client = cluster.client();
+const caller = new RegistryCaller(cluster.servers);
 
 describe('a registration of service, port and time to live', () => {
   it('is completed with defaults, which the response includes', async () => {

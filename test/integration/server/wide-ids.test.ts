@@ -1,7 +1,9 @@
 import { Client, type ClientDuplexStream, credentials } from '@grpc/grpc-js';
-import { afterEach, expect, inject, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 
 // A time in nanoseconds, and the largest uint64.
 const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];
@@ -9,16 +11,13 @@ const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 const same = (bytes: Buffer): Buffer => bytes;
 const writer = new WireWriter();
-let client: Client | undefined;
+const client = new Client((await startCluster()).servers, credentials.createInsecure());
+cleanUp(() => client.close());
 let stream: Stream | undefined;
-afterEach(() => {
-  stream?.cancel();
-  client?.close();
-});
+afterEach(() => stream?.cancel());
 
 /** Resolves with the messages that come, one after the other. */
 function open(method: 'Session' | 'Watch'): AsyncIterator<Buffer> {
-  client = new Client(inject('members').split(',')[0] ?? '', credentials.createInsecure());
   stream = client.makeBidiStreamRequest(`/rollcall.v1.Registry/${method}`, same, same);
   return stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
 }

@@ -1,47 +1,21 @@
 // Service permissions in the Consul API, on a real member. access.test.ts covers keys and sessions.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { consulApi, localChecks } from './consul-api.ts';
 
-let directory: string;
-let cluster: Cluster;
+const cluster = await startCluster({ configuration: localChecks });
+const root = cluster.client();
 /** The text of each token, by its name. The root has none. */
 const tokens = new Map<string, string>();
+for (const name of ['web', 'none']) tokens.set(name, (await root.access.createToken({ name })).token);
+const rules = [{ service: 'web', verbs: ['read', 'register'] }] as const;
+await root.access.putRole({ name: 'web', rules, identities: ['token:web'] });
+await root.access.enforce('on');
+await root.listServices();
 
-async function call(name: string, method: string, path: string, body?: unknown): Promise<readonly [number, string]> {
-  const sent = body === undefined ? {} : { body: JSON.stringify(body) };
-  const headers = { 'x-consul-token': tokens.get(name) ?? '' };
-  const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/v1/${path}`, { method, headers, ...sent });
-  return [response.status, await response.text()];
-}
-
-const statusOf = async (...args: Parameters<typeof call>): Promise<number> => (await call(...args))[0];
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-consul-rights-'));
-  const configuration = 'auth: {administrators: [anonymous]}\n';
-  cluster = new Cluster({ directory, members: await planMembers(1, true), configuration });
-  cluster.startAll();
-  await cluster.leader(60_000);
-  const root = new RollcallClient({ servers: cluster.clientAddresses });
-  await until(async () => (await root.status()).featureLevel >= 8 || undefined, 'the feature level');
-  for (const name of ['web', 'none']) tokens.set(name, (await root.access.createToken({ name, ttlMs: 60_000 })).token);
-  const rules = [{ service: 'web', verbs: ['read', 'register'] }] as const;
-  await root.access.putRole({ name: 'web', rules, identities: ['token:web'] });
-  await root.access.enforce('on');
-  await root.listServices();
-  root.close();
-});
-
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+const call = (name: string, method: string, path: string, body?: unknown) =>
+  consulApi(cluster, tokens.get(name) ?? '').call(method, path, body);
+const statusOf = async (...args: Parameters<typeof call>): Promise<number> => (await call(...args)).status;
 
 it('each Consul API path checks the permissions for its services', async () => {
   const db = { Name: 'db', ID: 'secret', Port: 1, Check: { TTL: '60s' } };
@@ -73,9 +47,9 @@ it('each Consul API path checks the permissions for its services', async () => {
   }
   const lists = ['agent/services', 'agent/checks', 'catalog/services', 'catalog/nodes', 'health/state/any'];
   for (const path of [...lists, 'catalog/node/a', 'catalog/node-services/a', 'health/node/a']) {
-    const [status, text] = await call('web', 'GET', path);
+    const { status, text } = await call('web', 'GET', path);
     expect([path, status, /"db"|secret|n2/.test(text)]).toEqual([path, 200, false]);
-    expect([path, (await call('none', 'GET', path))[0]]).toEqual([path, 403]);
+    expect([path, await statusOf('none', 'GET', path)]).toEqual([path, 403]);
   }
   const more = { Name: 'more', ServiceID: 'secret', TTL: '60s' };
   expect(await statusOf('web', 'PUT', 'agent/check/register', more)).toBe(404);

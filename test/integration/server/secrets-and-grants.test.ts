@@ -1,37 +1,15 @@
 // Secret keys, roles and their audit log, on each interface of a real member.
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/domain/feature-levels.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 
-const scratch = new Scratch();
-let cluster: Cluster;
-let client: RollcallClient;
-
-beforeAll(async () => {
-  const configuration = `auth: { administrators: [anonymous] }\naudit: { file: ${scratch.file('audit.jsonl')} }\n`;
-  cluster = new Cluster({ directory: scratch.path, members: await planMembers(1, true), configuration });
-  cluster.startAll();
-  client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
-  await until(async () => (await cluster.statusOf('a'))?.featureLevel === supportedLevels.max || undefined, 'the feature level');
-});
-
-afterAll(async () => {
-  client.close();
-  await cluster.stop();
-  scratch.remove();
-});
-
-const run = (...args: string[]) => cli(...args, '--server', cluster.clientAddresses.join(','));
+const cluster = await startCluster({ configuration: 'audit: { file: audit.jsonl }' });
+const client = cluster.client();
+const { scratch } = cluster;
 
 async function http(path: string, method: string = 'GET', message?: unknown): Promise<void> {
   const body =
     message === undefined ? {} : { body: JSON.stringify(message), headers: { 'content-type': 'application/json' } };
-  const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}${path}`, { method, ...body });
+  const response = await fetch(`${cluster.webOf()}${path}`, { method, ...body });
   if (!response.ok) throw new Error(await response.text());
 }
 
@@ -62,7 +40,7 @@ describe('a secret key', () => {
       false,
       (key) => http('/api/v1/config/txn', 'POST', { then: [{ key, value, secret: false }] }),
     ],
-    ['--no-secret', false, (key) => run('config', 'set', key, 'new', '--no-secret')],
+    ['--no-secret', false, (key) => cluster.must(`config set ${key} new --no-secret`)],
     [
       'the request of a released --no-secret',
       false,
@@ -83,7 +61,7 @@ describe('the audit log', () => {
   };
   let keys = 0;
   it.each<[string, string, (key: string) => Promise<unknown>]>([
-    ['config get --reveal', 'ConfigGet', (key) => run('config', 'get', key, '--reveal')],
+    ['config get --reveal', 'ConfigGet', (key) => cluster.must(`config get ${key} --reveal`)],
     ['a list', 'ConfigList', (prefix) => client.config.list({ prefix })],
     ['a history', 'ConfigHistory', (key) => client.config.history(key)],
     ['a watch', 'ConfigWatch', watch],
@@ -107,19 +85,9 @@ describe('the audit log', () => {
   });
 
   it('records a backup, what a role grants, and when a token expires', async () => {
-    await run('snapshot', 'save', scratch.file('backup.rollcall'));
-    await run(
-      'role',
-      'set',
-      'sre',
-      '--allow',
-      'admin=*',
-      '--allow',
-      'read,configure=key:default/a/*',
-      '--for',
-      'cert:sre',
-    );
-    await run('token', 'create', 'ci', '--days', '0');
+    await cluster.must(`snapshot save ${scratch.file('backup.rollcall')}`);
+    await cluster.must('role set sre --allow admin=* --allow read,configure=key:default/a/* --for cert:sre');
+    await cluster.must('token create ci --days 0');
     await expect
       .poll(() => audited().slice(-3))
       .toMatchObject([
@@ -138,7 +106,7 @@ describe('the audit log', () => {
 it.each(['jwt:https://issuer.test:*', 'jwt:*:alice', 'cert:web-*', 'token:*'])(
   'a role accepts %s, with a warning',
   async (identity) => {
-    const { exitCode, stderr } = await run('role', 'set', 'wild', '--allow', 'read=*', '--for', identity);
+    const { exitCode, stderr } = await cluster.cli(`role set wild --allow read=* --for ${identity}`);
     expect([exitCode, stderr]).toEqual([0, expect.stringContaining('an identity has no wildcard')]);
     expect((await client.access.roles()).roles.find(({ name }) => name === 'wild')?.identities).toEqual([identity]);
   },

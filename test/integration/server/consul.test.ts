@@ -1,17 +1,12 @@
 // Consul's interface on the port `listen.web` of a real member.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { consulApi, localChecks } from './consul-api.ts';
 
-let dev: RollcallProcess;
-let url: string;
-let client: RollcallClient;
-
+const cluster = await startCluster({ configuration: localChecks });
+const client = cluster.client();
+const api = consulApi(cluster);
+const { get } = api;
 const persistent = { persistent: true } as const;
 const containing = (text: string): string => expect.stringContaining(text) as string;
 
@@ -20,35 +15,15 @@ async function register(service: string, id: string, tags: readonly string[] = [
   await client.register({ instance: { service, id, endpoints, tags, metadata: { id } }, lifetime: persistent });
 }
 
-async function get(path: string): Promise<{ readonly status: number; readonly index: string; readonly body: unknown }> {
-  const response = await fetch(`${url}/v1/${path}`);
-  const text = await response.text();
-  const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
-  return {
-    status: response.status,
-    index: response.headers.get('x-consul-index') ?? '',
-    body: isJson ? (JSON.parse(text) as unknown) : text,
-  };
-}
-
 async function idsOf(path: string): Promise<readonly string[]> {
   const { body } = await get(path);
   return (body as { Service: { ID: string } }[]).map(({ Service: { ID: id } }) => id);
 }
 
 beforeAll(async () => {
-  ({ process: dev } = await startDev());
-  const { server, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { server: string; web: string };
-  url = `http://${web}`;
-  client = new RollcallClient({ servers: [server] });
   await register('web', 'a', ['v1']);
   await register('web', 'bb', ['v1', 'V2']);
   await register('db', 'c');
-});
-
-afterAll(async () => {
-  client.close();
-  await dev.kill();
 });
 
 describe('the Consul API', () => {
@@ -98,10 +73,7 @@ describe('the Consul API', () => {
   });
 
   it('reads, writes, compare-and-sets and blocks on keys', async () => {
-    const put = async (path: string, body: string | Buffer): Promise<string> => {
-      const response = await fetch(`${url}/v1/kv/${path}`, { method: 'PUT', body: new Uint8Array(Buffer.from(body)) });
-      return response.text();
-    };
+    const put = async (path: string, body: string | Buffer) => (await api.put(`kv/${path}`, body)).text;
     expect(await get('kv/app/none')).toMatchObject({ status: 404, body: '' });
     await client.config.put('app/.schema', '{}');
     await client.config.put('app/secret', 'hunter2', { secret: true });
@@ -121,13 +93,13 @@ describe('the Consul API', () => {
       { Key: 'app/two', Flags: 42, Value: null },
     ]);
     expect((await get('kv/?keys&separator=/')).body).toEqual(['app/']);
-    const raw = await fetch(`${url}/v1/kv/app/one?raw`);
+    const raw = await fetch(`${cluster.webOf()}/v1/kv/app/one?raw`);
     expect([...new Uint8Array(await raw.arrayBuffer())]).toEqual([0, 255]);
     // A key stays secret when a client that is unaware of secrets writes it.
     expect(await put('app/secret', 'other')).toBe('true');
     expect(await client.config.get('app/secret')).toMatchObject({ entry: { secret: true } });
-    const gone = await fetch(`${url}/v1/kv/app/?recurse`, { method: 'DELETE' });
-    expect([await gone.text(), (await get('kv/app/?recurse')).status]).toEqual(['true', 404]);
+    const gone = await api.call('DELETE', 'kv/app/?recurse');
+    expect([gone.text, (await get('kv/app/?recurse')).status]).toEqual(['true', 404]);
     expect(await client.config.get('app/.schema')).toMatchObject({ entry: { text: '{}' } });
   });
 
@@ -146,8 +118,7 @@ describe('the Consul API', () => {
   });
 
   it('reports unsupported and invalid requests', async () => {
-    const put = await fetch(`${url}/v1/acl/token`, { method: 'PUT', body: '{}' });
-    expect([put.status, await put.text()]).toEqual([501, expect.stringContaining('does not answer PUT')]);
+    expect(await api.put('acl/token', {})).toMatchObject({ status: 501, text: containing('does not answer PUT') });
     expect(await get('session/nothing')).toMatchObject({ status: 404 });
     expect(await get('kv/')).toMatchObject({ status: 400, body: 'Missing key name' });
     expect(await get('health/service/web?dc=dc9')).toMatchObject({ status: 500, body: 'No path to datacenter' });
@@ -157,8 +128,8 @@ describe('the Consul API', () => {
     expect(await get('health/service/a%20b%2F%00')).toMatchObject({ status: 200, body: [] });
     expect(await get('health/service/web?ns=A%00')).toMatchObject({ status: 400, body: containing('ns') });
     const send = async (method: string, path: string, body?: string): Promise<readonly [number, string]> => {
-      const response = await fetch(`${url}/v1/kv/${path}`, { method, ...(body === undefined ? {} : { body }) });
-      return [response.status, await response.text()];
+      const { status, text } = await api.call(method, `kv/${path}`, body);
+      return [status, text];
     };
     const long = 'k'.repeat(2_049);
     for (const key of ['a%00b', long]) {
@@ -173,24 +144,15 @@ describe('the Consul API', () => {
     expect(await send('PUT', 'large?flags=-1', '1')).toEqual([500, 'Invalid flags']);
     expect(await get('kv/large')).toMatchObject({ status: 404 });
     expect(await get('status/leader')).toMatchObject({ status: 200, body: '127.0.0.1:8300' });
-    expect((await get('agent/self')).body).toMatchObject({ Config: { Datacenter: 'dc1', NodeName: 'dev' } });
+    expect((await get('agent/self')).body).toMatchObject({ Config: { Datacenter: 'dc1', NodeName: 'a' } });
   });
 });
 
 it('uses the cluster name as its only datacenter', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-datacenter-'));
-  const members = await planMembers(1, true);
-  const cluster = new Cluster({ directory, members, configuration: 'clusterName: eu-west' });
-  onTestFinished(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true });
-  });
-  cluster.startAll();
-  await cluster.whole(30_000);
-  const ask = (path: string): Promise<Response> => fetch(`http://127.0.0.1:${members[0]?.web}/v1/${path}`);
-  expect(await (await ask('catalog/datacenters')).json()).toEqual(['eu-west']);
-  expect(await (await ask('health/service/consul?dc=eu-west')).json()).toMatchObject([
+  const named = consulApi(await startCluster({ configuration: 'clusterName: eu-west' }));
+  expect((await named.get('catalog/datacenters')).body).toEqual(['eu-west']);
+  expect((await named.get('health/service/consul?dc=eu-west')).body).toMatchObject([
     { Node: { Datacenter: 'eu-west' } },
   ]);
-  expect((await ask('catalog/services?dc=dc1')).status).toBe(500);
+  expect((await named.get('catalog/services?dc=dc1')).status).toBe(500);
 });
