@@ -1,11 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import type { AddressInfo, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { timerMsMax } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { waitTimeoutMs } from '../../kit/fixtures/waiting.ts';
 import { root } from '../../kit/project/project.ts';
 
 describe('SystemClock', () => {
@@ -49,9 +51,8 @@ describe('SystemClock', () => {
   });
 
   it('runs nextTurn after the sockets were read, when a stall made timer and data due together', async () => {
-    const server = createServer().listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const client = connect({ port: (server.address() as AddressInfo).port, host: '127.0.0.1' });
+    const server = createServer();
+    const client = connect({ port: await listen(server), host: '127.0.0.1' });
     const [[socket]] = (await Promise.all([once(server, 'connection'), once(client, 'connect')])) as [
       [Socket],
       unknown,
@@ -73,8 +74,6 @@ describe('SystemClock', () => {
       });
     });
     client.destroy();
-    socket.destroy();
-    server.close();
     expect(order).toEqual(['timer', 'data', 'turn']);
   });
 
@@ -84,7 +83,7 @@ describe('SystemClock', () => {
       new SystemClock().setTimer(600_000, () => {}, { unref: true });`;
     const run = spawnSync(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], {
       cwd: root,
-      timeout: 15_000,
+      timeout: waitTimeoutMs,
     });
     expect(run.status).toBe(0);
   });

@@ -1,10 +1,11 @@
-import { spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 
 const pool = import.meta.resolve('../../../src/base/system-pool.ts');
 
 /** Runs in a child process with mocked wake-up operations: the first five complete, the rest hang. */
-function wakesOf(work: string): { readonly answered: number; readonly silent: number } {
+async function wakesOf(work: string): Promise<unknown> {
   const program = `
     import fs from 'node:fs';
     import { syncBuiltinESMExports } from 'node:module';
@@ -23,27 +24,24 @@ function wakesOf(work: string): { readonly answered: number; readonly silent: nu
     };
     ${work}
     process.stdout.write(JSON.stringify({ answered, silent }));`;
-  const ended = spawnSync(
-    process.execPath,
-    ['--import', import.meta.resolve('tsx'), '--input-type=module', '--eval', program],
-    { encoding: 'utf8' },
-  );
+  const flags = ['--import', import.meta.resolve('tsx'), '--input-type=module', '--eval', program];
+  const ended = await promisify(execFile)(process.execPath, flags);
   // The exit proves that the timer does not keep the process alive.
-  return JSON.parse(ended.stdout) as { answered: number; silent: number };
+  return JSON.parse(ended.stdout);
 }
 
-it('wakes the pool periodically, with at most four wake-ups in flight', () => {
-  expect(wakesOf('keepPoolAwake(); await tenths(12);')).toEqual({ answered: 5, silent: 4 });
+it.concurrent('wakes the pool periodically, with at most four wake-ups in flight', async () => {
+  expect(await wakesOf('keepPoolAwake(); await tenths(12);')).toEqual({ answered: 5, silent: 4 });
 });
 
-it('keeps waking a resting pool while work is awaited', () => {
-  expect(wakesOf('letPoolRest(); await awaitPool(tenths(12));')).toEqual({ answered: 5, silent: 4 });
+it.concurrent('keeps waking a resting pool while work is awaited', async () => {
+  expect(await wakesOf('letPoolRest(); await awaitPool(tenths(12));')).toEqual({ answered: 5, silent: 4 });
 });
 
-it('does not wake a resting pool while no work is awaited', () => {
+it.concurrent('does not wake a resting pool while no work is awaited', async () => {
   const work = `const paused = pause(900);
     letPoolRest();
     await Promise.allSettled([awaitPool(pause(1)), awaitPool(Promise.reject(new Error('full')))]);
     await paused;`;
-  expect(wakesOf(work)).toEqual({ answered: 0, silent: 0 });
+  expect(await wakesOf(work)).toEqual({ answered: 0, silent: 0 });
 });

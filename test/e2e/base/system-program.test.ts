@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { cacheFileOf, hasCache, programFrame } from '../../../src/base/system-program.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
 const loader = join(root, 'dist/base/system-program.cjs');
@@ -11,10 +11,9 @@ const loader = join(root, 'dist/base/system-program.cjs');
 let folder: string;
 let program: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'rollcall-program-'));
+  folder = new Scratch().path;
   program = join(folder, 'program.cjs');
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 function writeProgram(code: string): void {
   writeFileSync(program, `${programFrame.begin}${code}${programFrame.end}`);

@@ -1,11 +1,8 @@
 // The corpus, and two thousand requests of a fixed seed, against a real member: no crash, every answer typed, and
 // nothing left behind. scripts/test/fuzz.ts sends the same by the million to three members.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import type { World } from '../../kit/fuzz/cases.ts';
 import { callCases } from '../../kit/fuzz/call-cases.ts';
@@ -14,35 +11,26 @@ import { FuzzRun, withoutChecks } from '../../kit/fuzz/fuzz-run.ts';
 import { misuseCases } from '../../kit/fuzz/misuse-cases.ts';
 import { sumOf } from '../../kit/fuzz/vitals.ts';
 import { FuzzWorld } from '../../kit/fuzz/world.ts';
-import { must } from '../../../src/base/assert.ts';
 import { corpus } from './corpus.ts';
 
 const seed = 20_261_121 % 2 ** 21;
-let directory: string;
-let cluster: Cluster;
-let run: FuzzRun;
 let stopping = false;
 const breaches: string[] = [];
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-fuzz-'));
-  const onExit = (id: string, code: number | null): void => {
+const cluster: TestCluster = await startCluster({
+  processes: true,
+  // A random request must not change permissions or members.
+  configuration: `${withoutChecks}auth: { administrators: [] }`,
+  onExit: (id, code) => {
     if (stopping) return;
     run.stop();
     breaches.push(`member ${id} ended (${code}); its last words: ${cluster.logTail(id, 2)}`);
-  };
-  cluster = new Cluster({ directory, members: await planMembers(1), configuration: withoutChecks, onExit });
-  cluster.startAll();
-  await cluster.leader(50_000);
-  const onBreach = (text: string): void => void breaches.push(text);
-  run = new FuzzRun({ targets: cluster.members, corpus, seed, lanes: 48, kinds: 'all', onBreach });
+  },
 });
-
-afterAll(async () => {
+const onBreach = (text: string): void => void breaches.push(text);
+const run = new FuzzRun({ targets: cluster.members, corpus, seed, lanes: 48, kinds: 'all', onBreach });
+cleanUp(() => {
   stopping = true;
   run.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** The cases of the first numbers, unsent. */
@@ -93,14 +81,13 @@ describe('a member', () => {
 
   it('leaks nothing, logs no errors and keeps running', async () => {
     run.close();
-    const { id, http } = must(cluster.members[0], 'the member');
     await until(async () => {
-      const text = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
+      const text = await (await fetch(`${cluster.httpOf()}/metrics`)).text();
       const names = ['rollcall_grpc_open_streams', 'rollcall_watches', 'rollcall_api_calls_in_flight'];
-      return names.every((name) => sumOf(text, name) === 0) ? true : undefined;
+      return names.every((name) => sumOf(text, name) === 0);
     }, 'all streams to have ended');
-    const lines = readFileSync(cluster.logFileOf(id), 'utf8').trimEnd().split('\n');
+    const lines = cluster.logOf('a').trimEnd().split('\n');
     expect(lines.filter((line) => !/^\{"level":"(?:info|warn)",.*\}$/.test(line))).toEqual([]);
-    expect(cluster.isRunning(id)).toBe(true);
+    expect(cluster.isRunning('a')).toBe(true);
   });
 });

@@ -1,11 +1,11 @@
 // Tools such as grpcurl link the descriptors from reflection, and reject any that protoc would not produce.
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import descriptor from 'protobufjs/ext/descriptor.js';
 import { describe, expect, it } from 'vitest';
 import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
 type File = descriptor.IFileDescriptorProto;
@@ -29,16 +29,11 @@ function definedIn(): Map<string, string> {
 
 /** Compiles a public file in `proto/` with protoc. */
 function compiled(name: string): File {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-protoc-'));
-  try {
-    const out = join(directory, 'set');
-    const run = spawnSync('protoc', ['-I', join(root, 'proto'), `--descriptor_set_out=${out}`, name]);
-    expect([run.status, String(run.stderr)]).toEqual([0, '']);
-    const { file } = descriptor.FileDescriptorSet.decode(readFileSync(out)) as unknown as { readonly file: File[] };
-    return file[0] ?? {};
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const out = new Scratch().file('set');
+  const run = spawnSync('protoc', ['-I', join(root, 'proto'), `--descriptor_set_out=${out}`, name]);
+  expect([run.status, String(run.stderr)]).toEqual([0, '']);
+  const { file } = descriptor.FileDescriptorSet.decode(readFileSync(out)) as unknown as { readonly file: File[] };
+  return file[0] ?? {};
 }
 
 /** The parts of a message that matter for linking: its fields and nested types. */

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:http2';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -9,7 +9,8 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import type { EdgeSession } from '../../kit/doubles/edge-registry.ts';
 import { detailsOf, drainedStream, Harness, type RawClient } from '../../kit/doubles/grpc-harness.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { paceTime } from '../../kit/support/paced-time.ts';
@@ -18,13 +19,8 @@ const { SessionRequest, SessionResponse } = rollcall.v1;
 const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port: 1 }];
 const header = { revision: 3, member: 'a', clusterId: 'c1', consistency: 'linearizable', ageMs: 0 } as const;
 let harness: Harness;
-let child: ChildProcess | undefined;
 
-afterEach(async () => {
-  child?.kill('SIGKILL');
-  child = undefined;
-  await harness.stop();
-});
+afterEach(() => harness.stop());
 
 type Stream = ReturnType<RawClient['bidi']>;
 
@@ -36,9 +32,8 @@ function ping(pingId: number): Uint8Array {
   return SessionRequest.encode({ ping: { pingId } }).finish();
 }
 
-async function firstSession(): Promise<EdgeSession> {
-  await until(() => harness.registry.sessions.length > 0, 'a session is opened');
-  return must(harness.registry.sessions[0], 'session');
+function firstSession(): Promise<EdgeSession> {
+  return until(() => harness.registry.sessions[0], 'a session is opened');
 }
 
 /** Reason and field of the error that ends a stream. */
@@ -49,7 +44,7 @@ async function rejectionOf(stream: Stream): Promise<readonly string[]> {
 
 /** Longer than a half-close waits for a reset. */
 function closeDelayPassed(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 3 * grpcLimits.sessionCloseDelayMs));
+  return sleep(3 * grpcLimits.sessionCloseDelayMs);
 }
 
 describe('a Session stream', () => {
@@ -179,7 +174,8 @@ describe('a Session stream', () => {
       });
       stream.write(Buffer.from('${open}', 'hex'));
     `;
-    child = spawn(process.execPath, ['-e', program], { stdio: 'ignore' });
+    const child = spawn(process.execPath, ['-e', program], { stdio: 'ignore' });
+    cleanUp(() => child.kill('SIGKILL'));
     const session = await firstSession();
     const gone = once(child, 'exit');
     child.kill('SIGKILL');

@@ -1,12 +1,10 @@
 // A real member rejects bad input with the field name, fails only that call, and leaks no memory.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import type { ServiceError } from '@grpc/grpc-js';
 import { Client, credentials, status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -21,55 +19,37 @@ import { malformedRequests, methods } from './malformed.ts';
 const mib = 1024 * 1024;
 const lanes = 32;
 
-let directory: string;
-let cluster: Cluster;
-let clients: RawClient[];
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-bad-input-'));
-  cluster = new Cluster({ directory, members: await planMembers(1) });
-  clients = [];
-  cluster.startAll();
-  await cluster.leader(50_000);
-});
-
-afterAll(async () => {
-  for (const { grpc } of clients) grpc.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+// A process, since its memory is measured. Garbage may amount to a health check of any address.
+const cluster = await startCluster({ processes: true, configuration: 'checks: { enabled: false }' });
+let probes = 0;
 
 /** Creates a client with its own connection. */
 function connect(): RawClient {
-  const { client } = must(cluster.members[0], 'the member');
-  const grpc = new Client(`127.0.0.1:${client}`, credentials.createInsecure(), {
+  const grpc = new Client(cluster.servers, credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.max_send_message_length': -1,
     'grpc.enable_retries': 0,
   });
-  const made = new RawClient(grpc);
-  clients.push(made);
-  return made;
+  cleanUp(() => grpc.close());
+  return new RawClient(grpc);
 }
 
 /** Returns the error for one request, or undefined for OK or a stream message. */
 function respond(client: RawClient, method: Method, bytes: Uint8Array): Promise<ServiceError | undefined> {
   if (!method.streams) {
-    return client.unary(method.path, bytes, { deadline: Date.now() + 50_000 }).then(
+    return client.unary(method.path, bytes).then(
       () => undefined,
       (error: unknown) => error as ServiceError,
     );
   }
   return new Promise((resolve) => {
     const stream = client.bidi(method.name as 'KeepAlive' | 'Watch');
-    const timer = setTimeout(() => stream.cancel(), 50_000);
     stream.on('data', () => {
       resolve(undefined);
       stream.cancel();
     });
     stream.on('error', (error: ServiceError) => resolve(error));
     stream.on('status', (end: { code: number }) => {
-      clearTimeout(timer);
       if (end.code === status.OK) resolve(undefined);
     });
     stream.write(Buffer.from(bytes));
@@ -95,12 +75,12 @@ function residentBytes(): number {
 
 async function stillServes(): Promise<void> {
   const client = connect();
-  const bytes = await client.registry('Register', registerBytes(`after-${clients.length}`));
+  const bytes = await client.registry('Register', registerBytes(`after-${probes++}`));
   expect(rollcall.v1.RegisterResponse.decode(bytes).incarnation).toBeGreaterThan(0);
 }
 
 function errorLines(): string[] {
-  const lines = readFileSync(cluster.logFileOf('a'), 'utf8').trimEnd().split('\n');
+  const lines = cluster.logOf('a').trimEnd().split('\n');
   return lines.filter((line) => !/^\{"level":"(?:info|warn)",.*\}$/.test(line));
 }
 
@@ -201,14 +181,13 @@ describe('garbage in place of a request', () => {
   });
 
   it('is distinguished from a truncated stream, and fails only its own call', async () => {
-    const { client: port } = must(cluster.members[0], 'the member');
     const whole = Buffer.from(must(methods[0], 'Register').valid);
     for (const [length, sent] of [
       [100, 3],
       [whole.length, whole.length - 1],
       [2 ** 31, 10],
     ] as const) {
-      const { session, stream } = openRaw(port, 'Register');
+      const { session, stream } = openRaw(cluster.member().client, 'Register');
       const head = Buffer.alloc(5);
       head.writeUInt32BE(length, 1);
       const ended = new Promise<Record<string, unknown>>((resolve) => {
@@ -249,8 +228,7 @@ describe('after a flood of bad input', () => {
 
   it('the log has no errors, and the metrics count the rejections', async () => {
     expect(errorLines()).toEqual([]);
-    const { http } = must(cluster.members[0], 'the member');
-    const metrics = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
+    const metrics = await (await fetch(`${cluster.httpOf()}/metrics`)).text();
     expect(metrics).toMatch(/rollcall_grpc_calls_total\{method="Register",code="INVALID_ARGUMENT"\} \d+/);
     expect(metrics).not.toMatch(/rollcall_grpc_calls_total\{method="\w+",code="INTERNAL"\}/);
     expect(metrics).toMatch(/^rollcall_api_calls_in_flight 0$/m);
@@ -278,11 +256,11 @@ describe('watches of one connection', () => {
       must(streams[stream], 'stream').write(Buffer.from(bytes));
     };
     for (let i = 0; i < 500; i++) for (const stream of [0, 1]) create(stream, i + 1);
-    await until(async () => (snapshots === 1_000 ? true : undefined), '1,000 snapshots');
+    await until(() => snapshots === 1_000, '1,000 snapshots');
     create(1, 501);
-    await until(async () => (ends.length === 1 ? true : undefined), 'the refusal');
+    await until(() => ends.length === 1, 'the refusal');
     create(2, 1);
-    await until(async () => (snapshots === 1_001 ? true : undefined), 'the snapshot of the other connection');
+    await until(() => snapshots === 1_001, 'the snapshot of the other connection');
     expect(ends).toEqual(['1 OVERLOADED']);
     for (const stream of streams) stream.cancel();
   });

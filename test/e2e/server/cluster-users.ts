@@ -1,11 +1,11 @@
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { expect } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import type { Lock } from '../../../src/client/locks/lock-types.ts';
 import type { Watch } from '../../../src/client/watch/watch.ts';
-import { type Cluster } from '../../kit/cluster/cluster.ts';
+import type { TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { launcher } from '../../kit/processes/launcher.ts';
+import { readText } from '../../kit/project/project.ts';
 
 const endpoints = [{ name: 'main', protocol: 'tcp', address: '127.0.0.1', port: 80 }];
 
@@ -15,12 +15,24 @@ export interface Ended {
   readonly said: string;
 }
 
-export async function rollcall(workingDirectory: string, ...args: readonly string[]): Promise<Ended> {
-  const options = { cwd: workingDirectory };
-  const { code = 0, stderr } = (await promisify(execFile)(process.execPath, [launcher, ...args], options).catch(
-    (error: unknown) => error,
-  )) as { readonly code?: number; readonly stderr: string };
-  return { code, said: stderr };
+export const ended = (code: number, text: string): Ended => ({ code, said: expect.stringContaining(text) as string });
+
+/** Splits a command, and puts its files into the cluster's directory. */
+export function argumentsOf({ scratch }: TestCluster, line: string): string[] {
+  return line.split(' ').map((word) => (/\.(?:yaml|rollcall)$/.test(word) ? scratch.file(word) : word));
+}
+
+/** Runs a command in this process. Unlike `cluster.cli`, it names no member. */
+export async function rollcall(cluster: TestCluster, line: string): Promise<Ended> {
+  const { exitCode, stderr, stdout } = await cli(...argumentsOf(cluster, line));
+  return { code: exitCode, said: stdout + stderr };
+}
+
+/** The command of the disaster page that begins with these words, for this member. */
+export function fromPage(command: string, id: string = 'a'): string {
+  const [, line = ''] =
+    new RegExp(`^rollcall (${command} .*)$`, 'm').exec(readText('docs/operating/disaster.md')) ?? [];
+  return line.replace(/\w\.yaml/, `${id}.yaml`);
 }
 
 /** A client, a watch, a session and a lock, which outlive the cluster that they began with. */
@@ -38,8 +50,8 @@ export class ClusterUsers {
   }
 
   /** Registers `count` persistent instances. */
-  static async of(cluster: Cluster, count: number): Promise<ClusterUsers> {
-    const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
+  static async of(cluster: TestCluster, count: number): Promise<ClusterUsers> {
+    const client = cluster.client();
     await client.openSession({ ttlMs: 10_000 }).register({ service: 'kept', id: 'one', endpoints });
     const users = new ClusterUsers(client, client.watch({ service: 'web' }), await client.lock('job'));
     for (let i = 0; i < count; i += 1) await users.register(`i-${i}`);
@@ -62,19 +74,16 @@ export class ClusterUsers {
       const { members } = await this.client.cluster.members();
       return members.flatMap(({ kind, memberId }) => (kind === 'voter' ? [memberId] : [])).join(' ');
     };
-    await until(async () => (await voters()) === 'a b c' || undefined, 'three voters', 60_000);
+    await until(async () => (await voters()) === 'a b c');
     await this.#lost;
     await this.register('late');
     await this.seen(count + 1);
-    await until(async () => {
-      const { instances } = await this.client.discover({ service: 'kept' });
-      return instances.length === 1 || undefined;
-    }, 'the session to be there again', 30_000);
+    await until(async () => (await this.client.discover({ service: 'kept' })).instances.length === 1);
   }
 
   /** The fencing tokens of the lock, before and now. */
   async lockAgain(): Promise<readonly [before: number, now: number]> {
-    const { fence } = await this.client.lock('job', { waitMs: 90_000 });
+    const { fence } = await this.client.lock('job');
     return [this.#lock.fence, fence];
   }
 }

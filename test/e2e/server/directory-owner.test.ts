@@ -1,53 +1,43 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chownSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { checkOwner } from '../../../src/server/directory-owner.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
-import { rollcall } from './cluster-users.ts';
+import { ended, rollcall } from './cluster-users.ts';
 
 const user = 1234;
-let directory: string;
-let data: string;
 
 beforeEach((context) => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-owner-'));
-  data = join(directory, 'a');
   if (process.geteuid?.() !== 0) context.skip('needs root, to give files to another user');
 });
 
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
-
 it("recover and restore reject another user's directory, and write nothing", async () => {
-  const cluster = new Cluster({ directory, members: await planMembers(1) });
-  try {
-    cluster.startAll();
-    await cluster.leader(60_000);
-    await rollcall(directory, 'snapshot', 'save', 'backup', '--server', cluster.clientAddresses.join(','));
-  } finally {
-    await cluster.stop();
-  }
+  const cluster = await startCluster();
+  const { directory } = cluster;
+  await cluster.must(`snapshot save ${directory}/backup.rollcall`);
+  await cluster.stop();
   execFileSync('chown', ['-R', String(user), directory]);
-  const rejected = { code: 6, said: expect.stringContaining(`sudo -u '#${user}'`) as string };
-  expect(await rollcall(directory, 'cluster', 'recover', '--config', 'a.yaml', '--dry-run')).toEqual(rejected);
+  const rejected = ended(6, `sudo -u '#${user}'`);
+  expect(await rollcall(cluster, 'cluster recover --config a.yaml --dry-run')).toEqual(rejected);
   expect(execFileSync('find', [directory, '-uid', '0'], { encoding: 'utf8' })).toBe('');
-  rmSync(data, { recursive: true });
-  expect(await rollcall(directory, 'snapshot', 'restore', 'backup', '--config', 'a.yaml')).toEqual(rejected);
+  rmSync(cluster.dataDirectoryOf('a'), { recursive: true });
+  expect(await rollcall(cluster, 'snapshot restore backup.rollcall --config a.yaml')).toEqual(rejected);
   expect(readdirSync(directory)).not.toContain('a');
 });
 
 it('accepts a volume that belongs to root, as in Kubernetes', async () => {
-  await expect(checkOwner(data, user)).resolves.toBeUndefined();
+  await expect(checkOwner(new Scratch().file('a'), user)).resolves.toBeUndefined();
 });
 
 it('a member names the file that root left in its directory, and the remedy', async (context) => {
   if (spawnSync('test', ['-r', launcher, '-a', '-x', process.execPath], { uid: user, gid: user }).status !== 0) {
     context.skip('needs a build and a Node.js that other users may run');
   }
-  await new Cluster({ directory, members: await planMembers(1) }).stop();
+  const { directory } = await planCluster({ processes: true });
+  const data = join(directory, 'a');
   mkdirSync(join(data, 'state'), { recursive: true });
   for (const path of [directory, data, join(data, 'state')]) chownSync(path, user, user);
   const file = join(data, 'state', 'CURRENT-STATE');

@@ -1,15 +1,13 @@
 // The disk fills after a member has checked its free space, just before a write. Mounting the small disk needs root.
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { rmSync } from 'node:fs';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
 import { canMakeDisks, makeDisk, removeDisk } from '../../kit/chaos/places/small-disks.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { fastElections, planCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { eventually, until } from '../../kit/fixtures/waiting.ts';
 
 const diskBytes = 128 * 2 ** 20;
-const waitMs = 60_000;
 const compacted = 'dropped a log prefix';
 
 /**
@@ -36,54 +34,46 @@ const filler = `
     };
   }`;
 
-describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240_000 }, () => {
-  let directory: string;
-  let cluster: Cluster;
+describe.runIf(await canMakeDisks())('a member whose disk fills', () => {
+  let cluster: TestCluster;
   let client: RollcallClient;
-  const fillBefore = (path: string, existing: string) =>
-    writeFileSync(join(directory, 'trigger'), `${path} ${existing}`);
-  const attempts = (): number => statSync(join(directory, 'attempts')).size;
-  const hasLogged = (id: string, text: string): boolean => readFileSync(cluster.logFileOf(id), 'utf8').includes(text);
+  const fillBefore = (path: string, existing: string) => cluster.scratch.write('trigger', `${path} ${existing}`);
+  const attempts = (): number => cluster.scratch.read('attempts').length;
+  const hasLogged = (id: string, text: string): boolean => cluster.logOf(id).includes(text);
 
   beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-filling-'));
-    writeFileSync(join(directory, 'filler.cjs'), filler);
-    for (const name of ['trigger', 'attempts']) writeFileSync(join(directory, name), '');
-    cluster = new Cluster({
-      directory,
-      members: await planMembers(3),
-      configuration: 'storage:\n  logKeepBytes: 1 MiB',
+    cluster = await planCluster({
+      size: 3,
+      processes: true,
+      // `a` wins the first election at once.
+      configuration: (id) => `${id === 'a' ? fastElections : ''}storage: { logKeepBytes: 1 MiB }`,
       environmentOf: (id) => (id === 'c' ? { NODE_OPTIONS: '--require ./filler.cjs' } : {}),
     });
-    client = new RollcallClient({ servers: cluster.clientAddresses.slice(0, 2), callTimeoutMs: waitMs });
+    cluster.scratch.write('filler.cjs', filler);
+    for (const name of ['trigger', 'attempts']) cluster.scratch.write(name, '');
     await makeDisk(cluster.dataDirectoryOf('c'), diskBytes);
+    cleanUp(() => cluster.stop().then(() => removeDisk(cluster.dataDirectoryOf('c'))));
+    client = cluster.client({ servers: cluster.clientAddresses.slice(0, 2) });
     cluster.startAll();
-    await cluster.whole(waitMs);
-  });
-
-  afterEach(async () => {
-    client.close();
-    await cluster.stop();
-    await removeDisk(cluster.dataDirectoryOf('c'));
-    rmSync(directory, { recursive: true, force: true });
+    await cluster.ready();
   });
 
   /** Retries, because a leader with a full disk may reject writes until it has handed over. */
-  const put = (key: string) => vi.waitFor(() => client.config.put(key, Buffer.alloc(500_000, key)), waitMs);
+  const put = (key: string) => eventually(() => client.config.put(key, Buffer.alloc(500_000, key)));
 
   async function writeUntil(isDone: () => boolean): Promise<void> {
     for (let i = 0; i < 40 && !isDone(); i++) await put(`key${i}`);
-    await vi.waitUntil(isDone, waitMs);
+    await until(isDone);
   }
 
   /** Frees the disk once the member retries, or has logged `success` because LevelDB happened to delete a file. */
   async function expectRecovery(success: string): Promise<void> {
     // One attempt to create a state counts twice, since LevelDB also makes the directory.
-    await vi.waitUntil(() => attempts() > 2 || hasLogged('c', success) || !cluster.isRunning('c'), waitMs);
-    rmSync(join(directory, 'c/ballast'));
+    await until(() => attempts() > 2 || hasLogged('c', success) || !cluster.isRunning('c'));
+    rmSync(cluster.scratch.file('c/ballast'));
     await put('last');
-    expect([...(await cluster.converged(waitMs)).keys()], `log of c: ${cluster.logTail('c')}`).toEqual(['a', 'b', 'c']);
-    await vi.waitUntil(() => hasLogged('c', success), waitMs);
+    expect([...(await cluster.converged()).keys()], `log of c: ${cluster.logTail('c')}`).toEqual(['a', 'b', 'c']);
+    await until(() => hasLogged('c', success));
   }
 
   it('finishes its compaction', async () => {
@@ -96,12 +86,12 @@ describe.runIf(await canMakeDisks())('a member whose disk fills', { timeout: 240
     await cluster.kill('c', 'SIGTERM');
     fillBefore('state/CURRENT-STATE.new', 'state');
     cluster.start('c');
-    await vi.waitUntil(() => hasLogged('c', 'waits for room') || !cluster.isRunning('c'), waitMs);
+    await until(() => hasLogged('c', 'waits for room') || !cluster.isRunning('c'));
   }
 
   it('waits if its state cannot open, and says so', async () => {
     await restartUntilItWaits();
-    const health = await fetch(`http://127.0.0.1:${cluster.members[2]?.http}/healthz`);
+    const health = await fetch(`${cluster.httpOf('c')}/healthz`);
     expect([health.status, await health.text()]).toEqual([503, expect.stringContaining('waits for room')]);
     await expectRecovery('waits for room');
   });

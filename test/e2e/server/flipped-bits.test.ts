@@ -1,32 +1,24 @@
 // One bit of a member's directory flips while it is off and the others serve.
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { type MemberPlan, planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import type { MemberPlan } from '../../kit/cluster/member-plan.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { eventually, until } from '../../kit/fixtures/waiting.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 
 const random = new SeededRandom(firstSeed);
 const instances = 300;
 const flips = cases(25);
 
-let directory: string;
-let cluster: Cluster;
-let client: RollcallClient;
+// The log is compacted, so a lost state cannot be rebuilt from it.
+const configuration = 'storage: { segmentBytes: 4MiB, logKeepBytes: 1MiB }';
+const cluster = await startCluster({ size: 3, processes: true, configuration });
+const client = cluster.client();
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-flips-'));
-  // The log is compacted, so a lost state cannot be rebuilt from it.
-  const configuration = 'storage:\n  segmentBytes: 4MiB\n  logKeepBytes: 1MiB';
-  cluster = new Cluster({ directory, members: await planMembers(3), configuration });
-  cluster.startAll();
-  await cluster.leader(60_000);
-  client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
   const metadata = { filler: 'x'.repeat(8_000) };
   for (let written = 0; written < 6 * instances; written += 10) {
     const i = written % instances;
@@ -36,16 +28,7 @@ beforeAll(async () => {
     });
     await client.batchRegister({ instances: ten, lifetime: { persistent: true } });
   }
-  await until(async () => {
-    const { firstKeptIndex = 0 } = (await cluster.statusOf('c')) ?? {};
-    return Number(firstKeptIndex) > 1 ? true : undefined;
-  }, 'a cut of the log');
-});
-
-afterAll(async () => {
-  client.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
+  await until(async () => Number((await cluster.statusOf('c'))?.firstKeptIndex) > 1);
 });
 
 /** All files of the member, by name. Empty ones have no bit. */
@@ -71,7 +54,7 @@ function flip(member: string): string {
 /** The member's own instance count, or an indication that it is not serving. */
 async function answerOf(member: MemberPlan, callTimeoutMs: number): Promise<number | 'ended' | undefined> {
   if (!cluster.isRunning(member.id)) return 'ended';
-  const own = new RollcallClient({ servers: `127.0.0.1:${member.client}`, callTimeoutMs });
+  const own = cluster.client({ servers: cluster.addressOf(member.id), callTimeoutMs });
   try {
     return (await own.discover({ service: 'web', consistency: 'stale' })).instances.length;
   } catch {
@@ -84,15 +67,14 @@ async function answerOf(member: MemberPlan, callTimeoutMs: number): Promise<numb
 it(
   'a member with a flipped bit serves the correct data, or rejoins if its identity is lost',
   async () => {
-    let member = must(cluster.members.at(-1), 'member');
+    let member = cluster.member('c');
     for (let i = 0; i < flips; i++) {
       await cluster.kill(member.id, 'SIGTERM');
       const file = flip(member.id);
       cluster.start(member.id);
       // A short timeout notices an exit soon, but a busy machine needs longer for a response of 2.4 MB.
       let attempts = 0;
-      const response = await until(() =>
-        answerOf(member, 300 * ++attempts), `an answer after a flip in ${file}`);
+      const response = await until(() => answerOf(member, 300 * ++attempts), `an answer after a flip in ${file}`);
       if (response === 'ended') {
         expect(file).toBe('identity.json');
         expect(cluster.logTail(member.id, 3)).toContain(file);
@@ -101,14 +83,9 @@ it(
         cluster.forget(lost);
         cluster.join(member, ['--learner']);
         // Rejected until the member has joined and caught up.
-        const replacement = { memberId: lost, byMemberId: member.id };
-        await until(() =>
-          client.cluster.replaceMember(replacement).then(
-            () => true,
-            () => undefined,
-          ), 'the new member in its place');
+        await eventually(() => client.cluster.replaceMember({ memberId: lost, byMemberId: member.id }));
       } else expect([file, response]).toEqual([file, instances]);
-      await cluster.converged(60_000);
+      await cluster.converged();
     }
   },
   flips * 60_000,

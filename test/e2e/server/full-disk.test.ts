@@ -1,13 +1,9 @@
 // On a full disk, the member exits with the file name and acknowledges nothing more. Once there is space, it restarts
 // with all acknowledged writes.
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { eventually, until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
 import { instanceOf, reasonOf, RegistryCaller } from './registry-caller.ts';
@@ -16,25 +12,14 @@ import { instanceOf, reasonOf, RegistryCaller } from './registry-caller.ts';
 const fileBytesMax = 256 * 1024;
 const lanes = 4;
 
-let directory: string;
-let cluster: Cluster;
+let cluster: TestCluster;
 let caller: RegistryCaller;
 let exits: (number | null)[];
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-full-disk-'));
   exits = [];
-  const members = await planMembers(1);
-  cluster = new Cluster({ directory, members, onExit: (_id, code) => exits.push(code) });
-  cluster.startAll();
-  await cluster.leader(50_000);
-  caller = new RegistryCaller(must(cluster.clientAddresses[0], 'address'));
-});
-
-afterEach(async () => {
-  caller.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
+  cluster = await startCluster({ processes: true, onExit: (_id, code) => exits.push(code) });
+  caller = new RegistryCaller(cluster.servers);
 });
 
 /** From now on the kernel lets the member write no byte of any file beyond this offset, and cuts a write across it. */
@@ -46,9 +31,8 @@ function limitFiles(bytes: number): void {
 
 /** The member sets the limit itself, so that its startup cannot get ahead of it. */
 function startLimited(bytes: number): void {
-  const preload = join(directory, 'limit.cjs');
   const args = `['--pid', String(process.pid), '--fsize=${bytes}:${bytes}']`;
-  writeFileSync(preload, `require('node:child_process').execFileSync('prlimit', ${args});`);
+  const preload = cluster.scratch.write('limit.cjs', `require('node:child_process').execFileSync('prlimit', ${args});`);
   cluster.start('a', [], ['--require', preload]);
 }
 
@@ -75,7 +59,7 @@ async function registerUntilRefused(prefix: string): Promise<{ acknowledged: str
 }
 
 function fatalLines(): { readonly file?: string; readonly msg: string }[] {
-  const lines = readFileSync(cluster.logFileOf('a'), 'utf8').trimEnd().split('\n');
+  const lines = cluster.logOf('a').trimEnd().split('\n');
   const parsed = lines.map((line) => JSON.parse(line) as { level: string; file?: string; msg: string });
   return parsed.filter(({ level }) => level === 'fatal' || level === 'error');
 }
@@ -88,7 +72,7 @@ describe('a member with a full disk', () => {
     const room = await registerUntilCount(20);
     limitFiles(fileBytesMax);
     const { acknowledged, failed } = await registerUntilRefused('last');
-    await until(async () => (exits.length === 1 ? true : undefined), 'the end of the member');
+    await until(() => exits.length === 1, 'the end of the member');
     expect(exits).toEqual([1]);
     const [fatal, ...others] = fatalLines();
     expect(others).toEqual([]);
@@ -97,7 +81,7 @@ describe('a member with a full disk', () => {
     // A frame each, 4 KiB at least: the limit was reached by the log.
     expect(acknowledged.length).toBeGreaterThan(20);
     cluster.start('a');
-    await cluster.leader(50_000);
+    await cluster.leader();
     const present = new Set(await foundIds());
     expect([...room, ...acknowledged].filter((id) => !present.has(id))).toEqual([]);
     const known = new Set([...room, ...acknowledged, ...failed]);
@@ -112,11 +96,11 @@ describe('a member with a full disk', () => {
     await cluster.kill('a', 'SIGKILL');
     // Startup recreates the 4 MiB spare file, which only partly fits.
     startLimited(fileBytesMax);
-    await until(async () => (exits.length === 2 ? true : undefined), 'the end of the member');
+    await until(() => exits.length === 2, 'the end of the member');
     expect(exits[1]).toBe(1);
     expect(fatalLines().at(-1)?.msg).toMatch(/\.seg: could not write: (?:short write|EFBIG)/);
     cluster.start('a');
-    await cluster.leader(50_000);
+    await cluster.leader();
     expect(await foundIds()).toEqual(before);
   });
 });
@@ -129,7 +113,6 @@ async function registerUntilCount(count: number): Promise<string[]> {
 
 async function foundIds(): Promise<string[]> {
   // The connection of before may not be back yet.
-  const response = await until(() =>
-    caller.discover({ service: 'full' }).catch(() => undefined), 'an answer');
+  const response = await eventually(() => caller.discover({ service: 'full' }));
   return response.instances.map(({ spec }) => spec?.id ?? '');
 }

@@ -1,19 +1,9 @@
 // Real members start with a large state: from the startup cache after a stop, with two threads after a kill.
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { loadRegistry } from '../../../src/core/replica/recovery.ts';
@@ -23,32 +13,22 @@ import { LevelStateStore } from '../../../src/core/storage/state/level-state-sto
 import { checkpointKey, decodeEnvelope, encodeEnvelope } from '../../../src/core/storage/state/state-envelope.ts';
 import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import type { StateCheckpoint } from '../../../src/core/storage/state/state-store.ts';
+import { startCluster, type TestCluster, type TestClusterOptions } from '../../kit/cluster/test-cluster.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 
 const instances = 600;
 const lostText = 'the stored state cannot be used';
 const rebuiltText = 'rebuilt from the startup cache';
-let directory: string;
-let cluster: Cluster;
-
-afterEach(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+let cluster: TestCluster;
 
 /** Starts members with a state that is large enough for a startup cache. */
-async function startFilled(members: number, settings = ''): Promise<void> {
+async function startFilled(options: TestClusterOptions, settings = ''): Promise<void> {
   // On a busy machine, the default may leave no time for the startup cache.
   const configuration = `stopGraceMs: 60000\n${settings}`;
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
-  cluster = new Cluster({ directory, configuration, members: await planMembers(members) });
-  cluster.startAll();
-  await cluster.leader(60_000);
+  cluster = await startCluster({ ...options, configuration });
   await fillLarge(cluster, instances);
-  await cluster.converged(60_000);
+  await cluster.converged();
 }
 
 function statePathOf(id: string): string {
@@ -73,50 +53,45 @@ async function loseRecord(path: string): Promise<void> {
   await store.closeWithStartupCache(state.heldRanges(), () => false);
 }
 
-function logOf(id: string): string {
-  return readFileSync(cluster.logFileOf(id), 'utf8');
-}
-
 async function expectWhole(): Promise<void> {
-  await cluster.whole(60_000);
-  for (const status of (await cluster.converged(60_000)).values()) expect(Number(status.instances)).toBe(instances);
+  await cluster.whole();
+  for (const status of (await cluster.converged()).values()) expect(Number(status.instances)).toBe(instances);
 }
 
 it('a member loses nothing with an intact or torn startup cache, and repairs a store that lost a record', async () => {
-  await startFilled(3);
+  await startFilled({ size: 3, processes: true });
   for (const isTorn of [false, true]) {
     const path = await stop('c');
     if (isTorn) truncateSync(join(path, startupCacheName), 5_000_000);
     cluster.start('c');
     await expectWhole();
-    await until(async () =>
-      existsSync(join(path, startupCacheName)) ? undefined : true, 'the verification');
+    await until(() => !existsSync(join(path, startupCacheName)), 'the verification');
   }
-  expect(logOf('c')).not.toContain(lostText);
+  expect(cluster.logOf('c')).not.toContain(lostText);
   const damaged = await stop('c');
   await loseRecord(damaged);
   cluster.start('c');
-  await until(async () => (existsSync(damaged) ? undefined : true), 'another state');
+  await until(() => !existsSync(damaged), 'another state');
   await expectWhole();
-  expect(logOf('c')).toContain(lostText);
+  expect(cluster.logOf('c')).toContain(lostText);
 });
 
 it('a sole voter exits if its store lost a record, and repairs it from the startup cache on restart', async () => {
-  await startFilled(1);
+  await startFilled({ processes: true });
   await loseRecord(await stop('a'));
   cluster.start('a');
-  await until(async () => (cluster.isRunning('a') ? undefined : true), 'the end of the member');
+  await until(() => !cluster.isRunning('a'), 'the end of the member');
   expect(cluster.logTail('a', 3)).toContain('has the hash');
   cluster.start('a');
   await expectWhole();
-  expect(logOf('a')).toContain(rebuiltText);
+  expect(cluster.logOf('a')).toContain(rebuiltText);
 });
 
 it('a member that cannot write its startup cache says why, and stops normally', async () => {
-  await startFilled(1);
+  await startFilled({});
   mkdirSync(join(statePathOf('a'), startupCacheName));
   expect(await cluster.kill('a', 'SIGTERM')).toBe(0);
-  expect(logOf('a')).toMatch(/EISDIR.*wrote no startup cache/);
+  expect(cluster.logOf('a')).toMatch(/EISDIR.*wrote no startup cache/);
 });
 
 /** Corrupts many bytes, since a single one may belong to an overwritten record. */
@@ -127,10 +102,10 @@ function invertBytes(file: string): void {
 }
 
 it('a sole voter with a compacted log rebuilds a corrupt store from its cache, or deletes nothing', async () => {
-  await startFilled(1, 'storage:\n  logKeepBytes: 1048576');
+  await startFilled({ processes: true }, 'storage:\n  logKeepBytes: 1048576');
   const path = await stop('a');
   const data = cluster.dataDirectoryOf('a');
-  const copy = join(directory, 'copy');
+  const copy = cluster.scratch.file('copy');
   cpSync(data, copy, { recursive: true });
   const startAfter = async (...corruptions: readonly (() => unknown)[]): Promise<void> => {
     rmSync(data, { recursive: true });
@@ -157,7 +132,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
   for (const [i, corruptions] of repairable.entries()) {
     await startAfter(...corruptions);
     await expectWhole();
-    expect(logOf('a').split(rebuiltText)).toHaveLength(i + 2);
+    expect(cluster.logOf('a').split(rebuiltText)).toHaveLength(i + 2);
     expect(await stop('a')).not.toBe(path);
   }
 
@@ -173,7 +148,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
   ];
   for (const [problem, corrupt] of failures) {
     await startAfter(deleteRecord, corrupt);
-    await until(async () => (cluster.isRunning('a') ? undefined : true), 'the end of the member');
+    await until(() => !cluster.isRunning('a'), 'the end of the member');
     expect(cluster.logTail('a', 3)).toMatch(new RegExp(`${problem}.*rollcall snapshot restore`));
     expect(existsSync(join(path, startupCacheName))).toBe(true);
     expect(readdirSync(join(data, 'state'))).toEqual(readdirSync(join(copy, 'state')));
@@ -188,16 +163,16 @@ async function stopWithoutFlat(id: string): Promise<string> {
 }
 
 function threadsAtLastStart(id: string): number {
-  return Number([...logOf(id).matchAll(/"threads":(\d)/g)].at(-1)?.[1]);
+  return Number([...cluster.logOf(id).matchAll(/"threads":(\d)/g)].at(-1)?.[1]);
 }
 
 it('without a startup cache, two threads load the state and detect all corruption', async () => {
-  await startFilled(3);
+  await startFilled({ size: 3, processes: true });
   await stopWithoutFlat('c');
   cluster.start('c');
   await expectWhole();
   expect(threadsAtLastStart('c')).toBe(Math.min(availableParallelism(), 2));
-  expect(logOf('c')).not.toContain(lostText);
+  expect(cluster.logOf('c')).not.toContain(lostText);
 
   const key = 'c/default/web/web-7';
   const damages: [string, (level: Level<string, Buffer>) => Promise<void>][] = [
@@ -214,6 +189,6 @@ it('without a startup cache, two threads load the state and detect all corruptio
     await level.close();
     cluster.start('c');
     await expectWhole();
-    expect(logOf('c')).toContain(problem);
+    expect(cluster.logOf('c')).toContain(problem);
   }
 });

@@ -1,21 +1,16 @@
 // A lock of real members, shared by real processes. Holders and leaders are killed and paused in turn.
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { expect, it } from 'vitest';
+import { fastElections, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { killOnExit } from '../../kit/processes/launcher.ts';
 import { effort } from '../../kit/project/effort.ts';
 import { root } from '../../kit/project/project.ts';
 
 const changes = effort === 'quick' ? 2 : 20;
-const patienceMs = 60_000;
 
 /** Writes to the resource while it holds the lock, which it gives up only if it is lost. */
 const program = `
@@ -34,44 +29,26 @@ const write = (fence) => fetch(process.env.RESOURCE + process.pid + '/' + fence)
 })();
 `;
 
-let directory: string;
-let cluster: Cluster;
-let resource: Server;
+const cluster = await startCluster({ size: 3, processes: true, configuration: fastElections });
 const workers = new Set<ChildProcess>();
 /** What the resource has accepted, in order: each holder once. */
 const accepted: { readonly pid: number; readonly fence: number }[] = [];
 let refused = 0;
 
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-lock-holders-'));
-  cluster = new Cluster({ directory, members: await planMembers(3) });
-  cluster.startAll();
-  resource = createServer((request, response) => {
-    const [pid = 0, fence = 0] = (request.url ?? '').slice(1).split('/').map(Number);
-    const last = accepted.at(-1);
-    // This is all that a resource has to do.
-    if (fence < (last?.fence ?? 0)) refused += 1;
-    else if (fence !== last?.fence) accepted.push({ pid, fence });
-    response.end();
-  });
-  await once(resource.listen(0, '127.0.0.1'), 'listening');
-  await cluster.leader(patienceMs);
-});
-
-afterAll(async () => {
-  for (const worker of workers) worker.kill('SIGKILL');
-  resource.close();
-  resource.closeAllConnections();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
+const port = await serveHttp((request, response) => {
+  const [pid = 0, fence = 0] = (request.url ?? '').slice(1).split('/').map(Number);
+  const last = accepted.at(-1);
+  // This is all that a resource has to do.
+  if (fence < (last?.fence ?? 0)) refused += 1;
+  else if (fence !== last?.fence) accepted.push({ pid, fence });
+  response.end();
 });
 
 function startWorker(): void {
-  const { port } = resource.address() as AddressInfo;
-  const environment = { ROLLCALL_SERVER: cluster.clientAddresses.join(','), RESOURCE: `http://127.0.0.1:${port}/` };
-  const env = { ...process.env, ...environment };
+  const env = { ...process.env, ...cluster.environment, RESOURCE: `http://127.0.0.1:${port}/` };
   const worker = spawn(process.execPath, ['-e', program], { stdio: ['ignore', 'inherit', 'inherit'], env });
   killOnExit(worker);
+  cleanUp(() => worker.kill('SIGKILL'));
   workers.add(worker);
   worker.once('exit', () => workers.delete(worker));
 }
@@ -79,17 +56,17 @@ function startWorker(): void {
 it(`a resource never accepts a stale fencing token across ${changes} changes of lock holder`, async () => {
   for (let i = 0; i < 3; i++) startWorker();
   for (let change = 0; change < changes; change++) {
-    const former = await until(async () => accepted.at(-1), 'a holder');
+    const former = await until(() => accepted.at(-1), 'a holder');
     const before = accepted.length;
     const holder = [...workers].find(({ pid }) => pid === former.pid);
-    const leader = await cluster.leader(patienceMs);
+    const leader = await cluster.leader();
     const isPause = change % 2 === 1;
     // With every other pair, the leader too.
     const hasLeader = change % 4 < 2;
     holder?.kill(isPause ? 'SIGSTOP' : 'SIGKILL');
     if (hasLeader && isPause) cluster.signal(leader, 'SIGSTOP');
     else if (hasLeader) await cluster.kill(leader, 'SIGKILL');
-    await until(async () => accepted[before], 'the next holder');
+    await until(() => accepted[before], 'the next holder');
     if (isPause) holder?.kill('SIGCONT');
     else startWorker();
     if (hasLeader && isPause) cluster.signal(leader, 'SIGCONT');

@@ -1,21 +1,16 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-resolver-'));
-writeFileSync(join(directory, 'resolv.conf'), 'nameserver 127.0.0.53\n');
-writeFileSync(join(directory, 'nsswitch.conf'), 'hosts: files dns\n');
-
-afterAll(() => {
-  rmSync(directory, { recursive: true, force: true });
-});
+const scratch = new Scratch();
+scratch.write('resolv.conf', 'nameserver 127.0.0.53\n');
+scratch.write('nsswitch.conf', 'hosts: files dns\n');
 
 /** Runs a command in its own network namespace, with the test resolver. */
 function runApart(...command: readonly string[]) {
-  const replaced = ['resolv.conf', 'nsswitch.conf'].map((file) => `mount --bind ${directory}/${file} /etc/${file}`);
+  const replaced = ['resolv.conf', 'nsswitch.conf'].map((file) => `mount --bind ${scratch.file(file)} /etc/${file}`);
   const script = ['ip link set lo up', ...replaced, 'exec "$@"'].join(' && ');
   const args = ['-rmn', 'sh', '-c', script, 'sh', ...command];
   return spawnSync('unshare', args, { cwd: root, encoding: 'utf8', timeout: 290_000 });

@@ -1,15 +1,14 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-read-only-'));
+const directory = new Scratch().path;
 const configuration = join(directory, 'configuration');
 const data = join(directory, 'data');
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+mkdirSync(configuration);
 
 /** Runs a script with a network of its own, in which the folder of the configuration is read-only. */
 function runReadOnly(script: string) {
@@ -29,8 +28,6 @@ function configure(dataDirectory: string): string {
   );
   return file;
 }
-
-beforeAll(() => mkdirSync(configuration));
 
 beforeEach((context) => {
   if (runReadOnly('true').status !== 0) {

@@ -1,47 +1,26 @@
 // Follows the disaster page on a cluster with TLS in which d has replaced c. No configuration file was updated.
-import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { launcher } from '../../kit/processes/launcher.ts';
-import { type ClientEnvironment, makeTls } from '../../kit/cluster/tls-files.ts';
-import { readText } from '../../kit/project/project.ts';
-import type { Ended } from './cluster-users.ts';
+import { afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
+import { planMember } from '../../kit/cluster/member-plan.ts';
+import { fastElections, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { type Ended, ended, fromPage, rollcall } from './cluster-users.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-replaced-'));
 const ids = ['a', 'b', 'c', 'd'];
-const slowly = { timeout: 90_000, interval: 250 };
-let cluster: Cluster;
-let credentials: ClientEnvironment;
-
-const addressOf = (id: string): string => cluster.clientAddresses[ids.indexOf(id)] ?? '';
-const ended = (code: number, text: string): Ended => ({ code, said: expect.stringContaining(text) as string });
-const keptOf = (id: string): string => join(directory, `${id}-kept`);
+const cluster = await startCluster({ size: 3, processes: true, tls: true, configuration: fastElections });
+const addressOf = (id: string): string => cluster.addressOf(id);
+const keptOf = (id: string): string => cluster.scratch.file(`${id}-kept`);
 const bringBack = (id: string): void => cpSync(keptOf(id), cluster.dataDirectoryOf(id), { recursive: true });
+cleanUp(vi.unstubAllEnvs);
 
 /** @param servers The members in ROLLCALL_SERVER. */
 function run(line: string, servers: readonly string[] = ['a', 'b', 'd']): Promise<Ended> {
-  const env = {
-    ...process.env,
-    ...credentials,
-    ROLLCALL_SERVER: servers.map(addressOf).join(','),
-    ROLLCALL_TIMEOUT: '30s',
-  };
-  return new Promise((resolve) => {
-    execFile(process.execPath, [launcher, ...line.split(' ')], { cwd: directory, env }, (error, stdout, stderr) => {
-      resolve({ code: error === null ? 0 : Number(error.code ?? -1), said: stdout + stderr });
-    });
-  });
-}
-
-/** The page's command, for this member. */
-function fromPage(command: string, id: string): string {
-  const [, line = ''] =
-    new RegExp(`^rollcall (${command} .*)$`, 'm').exec(readText('docs/operating/disaster.md')) ?? [];
-  return line.replace(/\w\.yaml/, `${id}.yaml`);
+  const variables = { ...cluster.environment, ROLLCALL_SERVER: servers.map(addressOf).join(), ROLLCALL_TIMEOUT: '30s' };
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  return rollcall(cluster, line);
 }
 
 /** Starts the members as the command has printed, which must agree with the page. Returns their ids. */
@@ -54,11 +33,11 @@ function startOthers({ said }: Ended, first: string): string[] {
 }
 
 async function expectComplete(first: string): Promise<void> {
-  await expect.poll(() => run('status'), slowly).toEqual(ended(0, 'all 3 members answer'));
+  await expect.poll(() => run('status')).toEqual(ended(0, 'all 3 members answer'));
   expect(await run('config get kept', ['b'])).toEqual(ended(0, 'yes'));
   await expect.poll(() => readdirSync(cluster.dataDirectoryOf(first))).not.toContain('awaited-members');
   cluster.start('c', ['--join', addressOf(first)]);
-  await expect.poll(() => cluster.isRunning('c'), slowly).toBe(false);
+  await expect.poll(() => cluster.isRunning('c')).toBe(false);
   expect(cluster.logTail('c')).toMatch(/refused to add member c: .*removed/);
 }
 
@@ -76,32 +55,23 @@ function filesOf(id: string): string[] {
 }
 
 beforeAll(async () => {
-  const members = await planMembers(4);
-  const { client, configurations } = await makeTls(join(directory, 'tls'), members);
-  credentials = client;
-  cluster = new Cluster({ directory, members: members.slice(0, 3), configuration: configurations });
-  cluster.startAll();
-  await cluster.leader(90_000);
-  for (const member of members.slice(3)) cluster.join(member, ['--learner']);
-  await cluster.whole(90_000);
+  const joining = await planMember('d');
+  const tls = await tlsConfigurationOf(new ClusterFolder(cluster.scratch.file('tls'), Date.now()), joining);
+  cluster.join(joining, ['--learner'], tls);
+  await cluster.whole();
   await cluster.kill('c', 'SIGTERM');
   for (const line of ['cluster replace c d', 'config set kept yes', 'snapshot save backup.rollcall']) {
     const { code, said } = await run(line);
     if (code !== 0) throw new Error(`${line}: ${said}`);
   }
-  await cluster.converged(90_000);
-  await cluster.whole(90_000);
+  await cluster.converged();
+  await cluster.whole();
   await Promise.all(ids.map((id) => cluster.kill(id, 'SIGKILL')));
   for (const id of ['a', 'd']) cpSync(cluster.dataDirectoryOf(id), keptOf(id), { recursive: true });
   await loseAll();
 });
 
 afterEach(loseAll);
-
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
 
 it('a restore brings back the members of the backup, and keeps the removed one out', async () => {
   expect(await run(fromPage('snapshot restore', 'c'))).toEqual(ended(6, 'member c was removed'));
@@ -110,7 +80,7 @@ it('a restore brings back the members of the backup, and keeps the removed one o
   const restored = await run(fromPage('snapshot restore', 'a'));
   expect(restored).toEqual(ended(0, 'on one member only'));
   cluster.start('a');
-  await cluster.leader(90_000);
+  await cluster.leader();
 
   const alone = await run('status');
   expect(alone).toEqual(ended(1, `--join ${addressOf('a')}`));
@@ -141,7 +111,7 @@ it('the member that joined last recovers the cluster, after a dry run that chang
 it('recover does not count a running member as lost because its client address is unknown', async () => {
   for (const id of ['a', 'd']) bringBack(id);
   cluster.start('d');
-  await expect.poll(async () => Number((await cluster.statusOf('d'))?.term ?? 0), slowly).toBeGreaterThan(0);
+  await expect.poll(async () => Number((await cluster.statusOf('d'))?.term ?? 0)).toBeGreaterThan(0);
   const recover = 'cluster recover --config a.yaml --gone b,d';
   expect(await run(recover, ['b', 'c'])).toEqual(ended(6, 'd seems to run'));
   expect(await run(`${recover} --server ${addressOf('d')}`)).toEqual(ended(6, 'a majority is there'));
@@ -152,13 +122,13 @@ it('a restore on two members shows in status, log and metrics, until one joins t
     expect(await run(fromPage('snapshot restore', id))).toEqual(ended(0, 'made cluster'));
     cluster.start(id);
   }
-  await expect.poll(() => run('status', ['a']), slowly).toEqual(ended(1, 'a second cluster on b'));
+  await expect.poll(() => run('status', ['a'])).toEqual(ended(1, 'a second cluster on b'));
   await expect.poll(() => cluster.logTail('a')).toContain('two clusters run');
-  const metrics = await fetch(`http://127.0.0.1:${cluster.members[0]?.http}/metrics`);
+  const metrics = await fetch(`${cluster.httpOf()}/metrics`);
   expect(await metrics.text()).toMatch(/^rollcall_other_cluster_heard_total [1-9]/m);
 
   await cluster.kill('b', 'SIGKILL');
   rmSync(cluster.dataDirectoryOf('b'), { recursive: true });
   for (const id of ['b', 'd']) cluster.start(id, ['--join', addressOf('a')]);
-  await expect.poll(() => run('status'), slowly).toEqual(ended(0, 'all 3 members answer'));
+  await expect.poll(() => run('status')).toEqual(ended(0, 'all 3 members answer'));
 });

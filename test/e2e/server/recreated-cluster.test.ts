@@ -1,15 +1,8 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 import type { Watch } from '../../../src/client/watch/watch.ts';
-import { root } from '../../kit/project/project.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
 
@@ -23,96 +16,55 @@ async function readUntil(watch: Watch, id: string): Promise<string[]> {
   return kinds;
 }
 
-/** Starts a long-running command and collects its output. */
-function running(
-  servers: readonly string[],
-  ...args: readonly string[]
-): { readonly child: ChildProcess; said: string } {
-  const launcher = join(root, 'dist/cli/launcher.cjs');
-  const child = spawn(process.execPath, [launcher, '--server', servers.join(','), ...args]);
-  const command = { child, said: '' };
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on('data', (text: Buffer) => (command.said += text.toString()));
-  }
-  return command;
-}
-
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null) return;
-  const gone = once(child, 'exit');
-  child.kill('SIGTERM');
-  await gone;
-}
-
-/** Registers an instance from a separate process. */
-async function kept(servers: readonly string[], id: string) {
-  const client = new RollcallClient({ servers });
-  const session = client.openSession({ ttlMs: 30_000 });
-  await session.register({ service: 'kept', id, endpoints });
-  return { client, session };
-}
-
 it('notifies watches, sessions and leases when their cluster is recreated at the same addresses', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-anew-'));
-  const cluster = new Cluster({ directory, members: await planMembers(1) });
-  const client = new RollcallClient({ servers: cluster.clientAddresses });
-  const clients = [client];
-  const commands: ChildProcess[] = [];
+  const cluster = await startCluster();
+  const client = cluster.client();
   const register = (id: string) =>
     client.register({ instance: { service: 'web', id, endpoints }, lifetime: { persistent: true } });
-  const begin = async (): Promise<void> => {
-    cluster.startAll();
-    await cluster.leader(60_000);
+  /** Starts a lasting command, and returns a function that reads its output. */
+  const running = (command: string) => {
+    const run = cluster.startCli(command);
+    cleanUp(() => {
+      run.interrupt();
+      return run.exitCode;
+    });
+    return () => run.stdout() + run.stderr();
   };
-  try {
-    await begin();
-    for (const id of ['old-1', 'old-2', 'old-3']) await register(id);
-    const watch = client.watch({ service: 'web' });
-    expect(await readUntil(watch, 'old-3')).toEqual(['snapshot']);
-    const { clusterId, revision } = watch;
-    // Sessions and leases count from 1 in every cluster.
-    const processes = [await kept(cluster.clientAddresses, 'one'), await kept(cluster.clientAddresses, 'two')] as const;
-    clients.push(...processes.map((each) => each.client));
-    const watching = running(cluster.clientAddresses, 'watch', 'web');
-    const instance = ['--id', 'run-1', '--endpoint', 'main=http://127.0.0.1:80', '--no-wait'];
-    const serving = running(cluster.clientAddresses, 'run', 'run', ...instance, '--', 'sleep', '120');
-    commands.push(watching.child, serving.child);
-    await until(async () => {
-      const isThere = serving.said.includes('registered run/run-1') && watching.said.includes('3 instances there');
-      return isThere || undefined;
-    }, 'the commands to be at work');
-    const { leaseId } = await client.grantLease({ ttlMs: 30_000 });
-    const lost = new Promise<number>((onLost) => void client.keepAlive({ leaseIds: [leaseId], onLost }));
-    await Promise.all(cluster.members.map(({ id }) => cluster.kill(id, 'SIGTERM')));
-    for (const { id } of cluster.members) rmSync(cluster.dataDirectoryOf(id), { recursive: true });
+  for (const id of ['old-1', 'old-2', 'old-3']) await register(id);
+  const watch = client.watch({ service: 'web' });
+  expect(await readUntil(watch, 'old-3')).toEqual(['snapshot']);
+  const { clusterId, revision } = watch;
+  // Sessions and leases count from 1 in every cluster.
+  const one = cluster.client().openSession({ ttlMs: 30_000 });
+  await one.register({ service: 'kept', id: 'one', endpoints });
+  await cluster.client().openSession({ ttlMs: 30_000 }).register({ service: 'kept', id: 'two', endpoints });
+  const watching = running('watch web');
+  const serving = running('run run --id run-1 --endpoint main=http://127.0.0.1:80 --no-wait -- sleep 300');
+  await expect.poll(serving).toContain('registered run/run-1');
+  await expect.poll(watching).toContain('3 instances there');
+  const { leaseId } = await client.grantLease({ ttlMs: 30_000 });
+  const lost = new Promise<number>((onLost) => void client.keepAlive({ leaseIds: [leaseId], onLost }));
+  await cluster.kill('a', 'SIGTERM');
+  rmSync(cluster.dataDirectoryOf('a'), { recursive: true });
 
-    await begin();
-    for (const id of ['new-1', 'new-2', 'new-3', 'new-4']) await register(id);
-    expect((await readUntil(watch, 'new-4'))[0]).toBe('reset');
-    expect([...watch.instances.keys()]).toEqual(['web/new-1', 'web/new-2', 'web/new-3', 'web/new-4']);
-    expect(watch.clusterId).not.toBe(clusterId);
+  cluster.start('a');
+  await cluster.ready();
+  // The clients back off, and renew every ten seconds.
+  await cluster.clock.advance(10_000);
+  for (const id of ['new-1', 'new-2', 'new-3', 'new-4']) await register(id);
+  expect((await readUntil(watch, 'new-4'))[0]).toBe('reset');
+  expect([...watch.instances.keys()]).toEqual(['web/new-1', 'web/new-2', 'web/new-3', 'web/new-4']);
+  expect(watch.clusterId).not.toBe(clusterId);
 
-    expect(await lost).toBe(leaseId);
-    const present = async (): Promise<string> => {
-      const { instances } = await client.discover({ service: 'kept' });
-      return instances.map(({ id }) => id).join(' ');
-    };
-    await until(async () => (await present()) === 'one two' || undefined, 'both to be registered again');
-    await processes[0].session.close();
-    expect(await present()).toBe('two');
+  expect(await lost).toBe(leaseId);
+  const present = async () => (await client.discover({ service: 'kept' })).instances.map(({ id }) => id);
+  await expect.poll(present).toEqual(['one', 'two']);
+  await one.close();
+  expect(await present()).toEqual(['two']);
+  await expect.poll(serving).toContain('registered run/run-1 again');
+  await expect.poll(watching).toContain('a new cluster');
 
-    await until(async () => {
-      const isTold = serving.said.includes('registered run/run-1 again') && watching.said.includes('a new cluster');
-      return isTold || undefined;
-    }, 'the commands to say so');
-
-    const resumed = client.watch({ service: 'web', since: revision, clusterId });
-    expect(await readUntil(resumed, 'new-4')).toEqual(['reset']);
-    expect([...resumed.instances.keys()]).toEqual([...watch.instances.keys()]);
-  } finally {
-    for (const each of clients) each.close();
-    await Promise.all(commands.map(ended));
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const resumed = client.watch({ service: 'web', since: revision, clusterId });
+  expect(await readUntil(resumed, 'new-4')).toEqual(['reset']);
+  expect([...resumed.instances.keys()]).toEqual([...watch.instances.keys()]);
 });

@@ -1,6 +1,7 @@
 // Calls one member over its real port and decodes the responses, without the client library.
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { Client, credentials } from '@grpc/grpc-js';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
@@ -23,6 +24,7 @@ export class RegistryCaller {
     this.raw = new RawClient(
       new Client(address, credentials.createInsecure(), { ...options, 'grpc.enable_retries': 0 }),
     );
+    cleanUp(() => this.close());
   }
 
   register(request: rollcall.v1.IRegisterRequest): Promise<rollcall.v1.RegisterResponse> {
@@ -88,9 +90,8 @@ export class RegistryCaller {
     response: Decoder<Message>,
     properties: Properties,
   ): Promise<Message> {
-    const deadline = Date.now() + 50_000;
     const bytes = request.encode(properties).finish();
-    return response.decode(await this.raw.unary(`/rollcall.v1.Registry/${method}`, bytes, { deadline }));
+    return response.decode(await this.raw.unary(`/rollcall.v1.Registry/${method}`, bytes));
   }
 }
 
@@ -141,7 +142,7 @@ export class WatchReader {
 
   /** Resolves once the watch was sent that many responses. */
   async sent(watchId: number, count: number): Promise<string[]> {
-    await until(async () => (this.of(watchId).length >= count ? true : undefined), `response ${count} of watch ${watchId}; there are: ${this.lines(watchId).join(', ')}`, 50_000);
+    await until(() => this.of(watchId).length >= count, `response ${count} of watch ${watchId}`);
     return this.lines(watchId);
   }
 
@@ -174,11 +175,14 @@ export async function reasonOf(call: Promise<unknown>): Promise<string> {
 
 /** Retries an idempotent call that fails because of an election. Other errors are thrown. */
 export function despiteElections<T>(call: () => Promise<T>): Promise<T> {
-  return until(() =>
-    call().catch((error: unknown) => {
-      if (leaderLost.includes(detailsOf(error as ServiceError).errorInfo?.reason ?? '')) return undefined;
-      throw error;
-    }), 'a call that a leader confirms', 50_000);
+  return until(
+    () =>
+      call().catch((error: unknown) => {
+        if (leaderLost.includes(detailsOf(error as ServiceError).errorInfo?.reason ?? '')) return undefined;
+        throw error;
+      }),
+    'a call that a leader confirms',
+  );
 }
 
 export function instanceOf(

@@ -1,13 +1,9 @@
 // Real members of two versions: the older one is this build with the table of levels as it was before.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { describe, expect, it } from 'vitest';
+import { planCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
 
 const level = supportedLevels.max;
 
@@ -23,30 +19,11 @@ fs.readFileSync = (path, ...options) => {
 };
 `;
 
-/** For a busy machine. */
-const startMsMax = 60_000;
-
-let directory: string;
-let older: readonly string[];
-let cluster: Cluster;
-let client: RollcallClient;
-
-beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-upgrade-'));
-  const table = join(directory, 'older.cjs');
-  writeFileSync(table, olderTable);
-  older = ['--require', table];
-  cluster = new Cluster({ directory, members: await planMembers(3) });
-  for (const { id } of cluster.members) cluster.start(id, [], older);
-  client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: startMsMax });
-  await cluster.leader(startMsMax);
-}, startMsMax);
-
-afterAll(async () => {
-  client.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+const cluster = await planCluster({ size: 3, processes: true });
+const client = cluster.client();
+const older = ['--require', cluster.scratch.write('older.cjs', olderTable)];
+for (const { id } of cluster.members) cluster.start(id, [], older);
+await cluster.leader();
 
 async function levels(): Promise<string> {
   const statuses = await cluster.statuses();
@@ -75,49 +52,39 @@ function registerNewName(): Promise<unknown> {
 }
 
 describe('a rolling upgrade of real members', () => {
-  it(
-    'fails no write, and raises the feature level once the last member is new',
-    async () => {
-      let done = false;
-      // A failure must end the writes too.
-      onTestFinished(() => void (done = true));
-      const work = writing(() => done);
-      for (const { id } of cluster.members) {
-        expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevel: 1, featureLevelMax: 1 });
-        await expect(registerNewName()).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'instance.service' });
-        await cluster.kill(id, 'SIGTERM');
-        cluster.start(id);
-        await cluster.whole(startMsMax);
-        expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevelMax: level });
-      }
-      const risen = `a:${level} b:${level} c:${level}`;
-      await until(async () => ((await levels()) === risen ? true : undefined), 'the level to rise');
-      done = true;
-      await registerNewName();
-      const { written, failures } = await work;
-      expect(failures).toEqual([]);
-      expect(written).toBeGreaterThan(0);
-      const statuses = [...(await cluster.converged(startMsMax)).values()];
-      expect(statuses.map(({ instances }) => Number(instances))).toEqual([written + 1, written + 1, written + 1]);
-    },
-    4 * startMsMax,
-  );
-
-  it(
-    'prevents a downgrade: the older version exits with an explanation',
-    async () => {
-      const [member] = cluster.members;
-      const id = member?.id ?? '';
+  it('fails no write, and raises the feature level once the last member is new', async () => {
+    let done = false;
+    // A failure must end the writes too.
+    cleanUp(() => (done = true));
+    const work = writing(() => done);
+    for (const { id } of cluster.members) {
+      expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevel: 1, featureLevelMax: 1 });
+      await expect(registerNewName()).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'instance.service' });
       await cluster.kill(id, 'SIGTERM');
-      cluster.start(id, [], older);
-      await until(async () => (cluster.isRunning(id) ? undefined : true), 'the older version to end');
-      expect(cluster.logTail(id, 3)).toContain(
-        `the cluster writes feature level ${level}, this version supports level 1 alone: ` +
-          'start a newer version, that of the other members',
-      );
       cluster.start(id);
-      await cluster.whole(startMsMax);
-    },
-    3 * startMsMax,
-  );
+      await cluster.whole();
+      expect(await cluster.statusOf(id, 10_000)).toMatchObject({ featureLevelMax: level });
+    }
+    await expect.poll(levels).toBe(`a:${level} b:${level} c:${level}`);
+    done = true;
+    await registerNewName();
+    const { written, failures } = await work;
+    expect(failures).toEqual([]);
+    expect(written).toBeGreaterThan(0);
+    const statuses = [...(await cluster.converged()).values()];
+    expect(statuses.map(({ instances }) => Number(instances))).toEqual([written + 1, written + 1, written + 1]);
+  });
+
+  it('prevents a downgrade: the older version exits with an explanation', async () => {
+    const { id } = cluster.member();
+    await cluster.kill(id, 'SIGTERM');
+    cluster.start(id, [], older);
+    await until(() => !cluster.isRunning(id), 'the older version to end');
+    expect(cluster.logTail(id, 3)).toContain(
+      `the cluster writes feature level ${level}, this version supports level 1 alone: ` +
+        'start a newer version, that of the other members',
+    );
+    cluster.start(id);
+    await cluster.whole();
+  });
 });

@@ -1,34 +1,16 @@
 // A member with a memory budget runs in a worker thread, and must behave like any other process.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { expect, it } from 'vitest';
+import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
 
 const mib = 1024 * 1024;
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
 
 const budget = (size: string): string => `limits:\n  memoryBytes: ${size}\nchecks:\n  networks: [127.0.0.0/8]`;
 
-/** Plans the members a, b and so on, each with these lines of configuration. */
-async function newCluster(configurations: readonly string[]): Promise<Cluster> {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-serving-thread-'));
-  const members = await planMembers(configurations.length);
-  const configuration = new Map(members.map(({ id }, i) => [id, configurations[i] ?? '']));
-  const cluster = new Cluster({ directory, members, configuration });
-  onTestFinished(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-  return cluster;
-}
-
 async function startMember(memory: string, nodeFlags: readonly string[] = []) {
-  const cluster = await newCluster([budget(memory)]);
+  const cluster = await planCluster({ processes: true, configuration: budget(memory) });
   cluster.start('a', [], nodeFlags);
-  return { cluster, status: await cluster.whole(60_000), log: () => readFileSync(cluster.logFileOf('a'), 'utf8') };
+  return { cluster, status: await cluster.ready(), log: () => cluster.logOf('a') };
 }
 
 it('ignores SIGHUP, and stops cleanly at SIGTERM', async () => {
@@ -44,8 +26,7 @@ it('rejects growth before a heap that is smaller than the budget runs out, and s
   const flags = ['--max-old-space-size=96'];
   const { cluster } = await startMember('2 GiB', flags);
   // Too short for the retry that a full cluster suggests.
-  const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 4_900 });
-  onTestFinished(() => client.close());
+  const client = cluster.client({ callTimeoutMs: 4_900 });
   let [count, rejection] = [0, ''];
   while (count < 100_000 && !rejection.includes('memory budget') && cluster.isRunning('a')) {
     const instances = Array.from({ length: 500 }, () => ({
@@ -58,33 +39,26 @@ it('rejects growth before a heap that is smaller than the budget runs out, and s
   expect(rejection).toContain('memory budget');
   await cluster.kill('a', 'SIGKILL');
   cluster.start('a', [], flags);
-  expect(Number((await cluster.whole(60_000)).instances)).toBeGreaterThan(5_000);
+  expect(Number((await cluster.whole()).instances)).toBeGreaterThan(5_000);
 });
 
-it('restarts within its process if a snapshot does not fit beside its state', { timeout: 400_000 }, async () => {
-  const shortLog = 'storage:\n  logKeepBytes: 1 MiB';
-  const cluster = await newCluster([shortLog, shortLog, budget('256 MiB')]);
-  cluster.start('a');
-  cluster.start('b');
-  cluster.start('c');
-  await cluster.whole(60_000);
-  const client = new RollcallClient({ servers: cluster.clientAddresses.slice(0, 2), callTimeoutMs: 120_000 });
-  onTestFinished(() => client.close());
+it('restarts within its process if a snapshot does not fit beside its state', async () => {
+  const cluster = await startCluster({ size: 3, processes: true, configuration: 'storage: { logKeepBytes: 1 MiB }' });
+  const client = cluster.client({ servers: cluster.clientAddresses.slice(0, 2) });
   const write = async (prefix: string, count: number): Promise<void> => {
-    for (let i = 0; i < count; i++) {
-      // The capacity of a stopped voter counts for a minute, which is longer than the client retries.
-      await vi.waitFor(() => client.config.put(`${prefix}${i}`, Buffer.alloc(500_000, i)), 180_000);
-    }
+    for (let i = 0; i < count; i++) await client.config.put(`${prefix}${i}`, Buffer.alloc(500_000, i));
   };
   await write('a', 110);
-  await cluster.whole(120_000);
+  await cluster.whole();
   await cluster.kill('c', 'SIGTERM');
   // More than the log that the others keep.
   await write('b', 70);
-  await expect.poll(() => readFileSync(cluster.logFileOf('a'), 'utf8')).toContain('dropped a log prefix');
+  await expect.poll(() => cluster.logOf('a')).toContain('dropped a log prefix');
+  // Only now, since the capacity of a stopped voter would limit the writes for a minute.
+  cluster.reconfigure('c', budget('256 MiB'));
   cluster.start('c');
   const pid = cluster.pidOf('c');
-  await cluster.converged(120_000);
-  expect(readFileSync(cluster.logFileOf('c'), 'utf8')).toContain('restarts to load the snapshot');
+  await cluster.converged();
+  expect(cluster.logOf('c')).toContain('restarts to load the snapshot');
   expect(cluster.pidOf('c')).toBe(pid);
 });

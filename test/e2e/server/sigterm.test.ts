@@ -1,35 +1,19 @@
 // A member is stopped under client load: no call in flight is lost, and the clients fail over.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { describe, expect, it } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-
-let directory: string;
-let cluster: Cluster;
-let client: RollcallClient;
-afterEach(async () => {
-  client.close();
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
 
 const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port: 80 }];
 
 describe('SIGTERM', () => {
   it('lets clients fail over, loses no write, and exits with 0', async () => {
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-sigterm-'));
-    cluster = new Cluster({ directory, members: await planMembers(3) });
-    cluster.startAll();
-    const leader = await cluster.leader(50_000);
+    const cluster = await startCluster({ size: 3, processes: true });
+    const leader = await cluster.leader();
     // Stopping the leader is the hardest case, so the client connects to it first.
     const servers = cluster.members
       .toSorted((a, b) => Number(b.id === leader) - Number(a.id === leader))
       .map(({ client: port }) => `127.0.0.1:${port}`);
-    client = new RollcallClient({ servers, spread: false, callTimeoutMs: 30_000 });
+    const client = cluster.client({ servers, spread: false });
     const watch = client.watch({ namespace: 'stop', service: 's' });
     const kinds: string[] = [];
     const read = (async (): Promise<void> => {
@@ -48,14 +32,13 @@ describe('SIGTERM', () => {
     const lanes = Promise.all(['a', 'b', 'c', 'd'].map((name) => lane(name)));
     // A failure surfaces where the promise is awaited.
     lanes.catch(() => {});
-    await until(async () => (acknowledged.length >= 50 ? true : undefined), 'fifty writes');
+    await until(() => acknowledged.length >= 50, 'fifty writes');
     expect(await cluster.kill(leader, 'SIGTERM')).toBe(0);
     const then = acknowledged.length;
-    await until(async () => (acknowledged.length >= then + 20 ? true : undefined), 'writes after the stop');
+    await until(() => acknowledged.length >= then + 20, 'writes after the stop');
     stopping = true;
     await lanes;
-    await until(async () =>
-      acknowledged.every((id) => watch.instances.has(`s/${id}`)) ? true : undefined, 'the watch to hold them all');
+    await until(() => acknowledged.every((id) => watch.instances.has(`s/${id}`)), 'the watch to hold them all');
     // The watch resumed without a new snapshot.
     expect(kinds.filter((kind) => kind === 'snapshot' || kind === 'reset')).toEqual(['snapshot']);
     const found = await client.discover({ namespace: 'stop', service: 's' });

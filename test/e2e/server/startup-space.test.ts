@@ -1,16 +1,15 @@
 // Startup on a full disk: the member waits, reports that, and serves once there is space.
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { must } from '../../../src/base/assert.ts';
 import { writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { awaitStartupSpace } from '../../../src/server/startup-space.ts';
+import { planCluster } from '../../kit/cluster/test-cluster.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 import { killOnExit, launcher } from '../../kit/processes/launcher.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
@@ -84,36 +83,28 @@ const canMount = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', 
 
 it('keeps a member alive until there is disk space', async (context) => {
   if (!canMount) context.skip('needs a mount namespace of its own: unshare -Urm');
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-start-room-'));
-  const members = await planMembers(1);
-  const { id, http } = must(members[0], 'plan');
-  const cluster = new Cluster({ directory, members });
-  const [room, data] = [join(directory, 'room'), cluster.dataDirectoryOf(id)];
+  const cluster = await planCluster({ processes: true });
+  const [room, data] = [cluster.scratch.file('room'), cluster.dataDirectoryOf('a')];
   mkdirSync(data);
-  const serve = [process.execPath, launcher, 'serve', '--config', join(directory, `${id}.yaml`)];
+  const serve = [process.execPath, launcher, 'serve', '--config', cluster.configurationFileOf('a')];
   const child = spawn('unshare', ['-Urm', 'sh', '-c', onFullDisk, 'sh', room, data, ...serve], { stdio: 'ignore' });
   killOnExit(child);
-  const ask = async (path: string): Promise<readonly [number, string] | undefined> => {
-    const response = await fetch(`http://127.0.0.1:${http}${path}`).catch(() => undefined);
-    return response && [response.status, await response.text()];
-  };
-  try {
-    const [status, body] = await until(() => ask('/healthz'), 'an answer');
-    const message = `waits for room on the disk of ${data}: free space there, or enlarge it`;
-    expect([status, JSON.parse(body)]).toMatchObject([503, { reason: 'starting', message, member: id }]);
-    expect((await ask('/livez'))?.[0]).toBe(200);
-    expect((await ask('/readyz'))?.[0]).toBe(503);
-    expect((await ask('/metrics'))?.[1]).toMatch(/^rollcall_disk_free_bytes 0$/m);
-    writeFileSync(room, '');
-    await until(async () =>
-      (await ask('/healthz'))?.[0] === 200 ? true : undefined, 'a member that serves');
-  } finally {
+  const exited = once(child, 'exit');
+  const stop = () => {
     // Also ends the script that waits for this file.
     writeFileSync(room, '');
     child.kill('SIGTERM');
-    await until(async () => (child.exitCode === null ? undefined : true), 'the end of the member');
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  }
-  expect(child.exitCode).toBe(0);
+    return exited;
+  };
+  cleanUp(stop);
+  const get = (path: string): Promise<Response> => fetch(`${cluster.httpOf()}${path}`);
+  const health = await eventually(() => get('/healthz'));
+  const message = `waits for room on the disk of ${data}: free space there, or enlarge it`;
+  expect([health.status, await health.json()]).toMatchObject([503, { reason: 'starting', message, member: 'a' }]);
+  expect((await get('/livez')).status).toBe(200);
+  expect((await get('/readyz')).status).toBe(503);
+  expect(await (await get('/metrics')).text()).toMatch(/^rollcall_disk_free_bytes 0$/m);
+  writeFileSync(room, '');
+  await expect.poll(() => get('/healthz')).toMatchObject({ status: 200 });
+  expect(await stop()).toEqual([0, null]);
 });

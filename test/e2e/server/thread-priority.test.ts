@@ -1,11 +1,9 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import { consensusNice, priorityText } from '../../../src/server/thread-priority.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 
 /** Nice value of a thread, by the system. */
 const niceOf = (thread: string): number =>
@@ -37,20 +35,12 @@ describe.runIf(process.platform === 'linux')('the priority of the consensus thre
   });
 
   it('is logged as the operating system reports it', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'rollcall-priority-'));
-    const cluster = new Cluster({ directory, members: await planMembers(1) });
-    try {
-      cluster.start('a');
-      await cluster.leader(50_000);
-      const threads = `/proc/${cluster.pidOf('a')}/task`;
-      const isRaised = readdirSync(threads).some((id) => niceOf(join(threads, id)) === consensusNice);
-      const lines = readFileSync(cluster.logFileOf('a'), 'utf8').trimEnd().split('\n');
-      const messages = lines.map((line) => (JSON.parse(line) as { readonly msg: string }).msg);
-      expect(messages).toContain(priorityText(isRaised));
-      expect(messages).not.toContain(priorityText(!isRaised));
-    } finally {
-      await cluster.stop();
-      rmSync(directory, { recursive: true, force: true });
-    }
+    const cluster = await startCluster({ processes: true });
+    const threads = `/proc/${cluster.pidOf('a')}/task`;
+    const isRaised = readdirSync(threads).some((id) => niceOf(join(threads, id)) === consensusNice);
+    const lines = cluster.logOf('a').trimEnd().split('\n');
+    const messages = lines.map((line) => (JSON.parse(line) as { readonly msg: string }).msg);
+    expect(messages).toContain(priorityText(isRaised));
+    expect(messages).not.toContain(priorityText(!isRaised));
   });
 });

@@ -1,31 +1,27 @@
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { lockDirectory } from '../../../src/core/storage/directory/directory-lock.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const holder = fileURLToPath(new URL('./lock-holder.ts', import.meta.url));
 
 describe('the lock of a data directory', () => {
   let root: string;
-  const children: ChildProcess[] = [];
 
-  beforeEach(async () => {
-    root = join(await mkdtemp(join(tmpdir(), 'rollcall-lock-')), 'data');
-  });
-  afterEach(async () => {
-    for (const child of children.splice(0)) child.kill('SIGKILL');
-    await rm(join(root, '..'), { recursive: true, force: true });
+  beforeEach(() => {
+    root = new Scratch().file('data');
   });
 
   /** Starts a process that takes the lock, and returns its first line of output. */
   const startHolder = async (): Promise<{ child: ChildProcess; said: string }> => {
     const child = spawn(process.execPath, ['--import', 'tsx', holder, root], { stdio: ['ignore', 'pipe', 'inherit'] });
-    children.push(child);
+    cleanUp(() => child.kill('SIGKILL'));
     let said = '';
     for await (const chunk of child.stdout) {
       said += String(chunk);

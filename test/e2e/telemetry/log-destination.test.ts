@@ -1,9 +1,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
-import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const script = join(import.meta.dirname, 'stuck-reader.ts');
 
@@ -44,17 +44,12 @@ describe('a log', () => {
   });
 
   it('writes complete lines to a file', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'rollcall-log-'));
-    try {
-      const path = join(folder, 'log');
-      const result = await resultOf(run(openSync(path, 'w'), 60_000));
-      expect(result.code).toBe(0);
-      const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
-      expect(lines.length).toBeGreaterThan(1_000);
-      expect(lines.length + result.dropped).toBe(20_000);
-      for (const line of lines.slice(0, 100)) expect(JSON.parse(line)).toMatchObject({ level: 'info', msg: 'a line' });
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const path = new Scratch().file('log');
+    const result = await resultOf(run(openSync(path, 'w'), 60_000));
+    expect(result.code).toBe(0);
+    const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
+    expect(lines.length).toBeGreaterThan(1_000);
+    expect(lines.length + result.dropped).toBe(20_000);
+    for (const line of lines.slice(0, 100)) expect(JSON.parse(line)).toMatchObject({ level: 'info', msg: 'a line' });
   });
 });

@@ -1,4 +1,5 @@
 // Recorded HTTP requests and their responses.
+import { sleep } from '../fixtures/waiting.ts';
 
 export interface Call {
   /** Method and path: `GET health/service/web`. */
@@ -39,7 +40,7 @@ export async function play(url: string, calls: readonly Call[]): Promise<readonl
   for (const call of calls) {
     const waiting = send(url, call, named);
     if (call.during !== undefined) {
-      await new Promise((resolve) => setTimeout(resolve, duringMs));
+      await sleep(duringMs);
       await send(url, call.during, named);
     }
     const response = await waiting;

@@ -1,24 +1,17 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { cleanUp } from '../../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
 import { until } from '../../../kit/fixtures/waiting.ts';
 import { buildShim, undoProgram } from '../../../kit/chaos/shim/build-shim.ts';
 import { ShimControl } from '../../../kit/chaos/shim/control.ts';
 
-let root: string;
+const root = new Scratch().path;
+for (const name of ['data', 'faults']) mkdirSync(join(root, name));
 const shim = buildShim();
-
-beforeAll(() => {
-  root = mkdtempSync(join(tmpdir(), 'rollcall-shim-test-'));
-  for (const name of ['data', 'faults']) mkdirSync(join(root, name));
-});
-
-afterAll(() => {
-  rmSync(root, { recursive: true, force: true });
-  if (shim !== undefined) rmSync(dirname(shim), { recursive: true, force: true });
-});
+if (shim !== undefined) cleanUp(() => rmSync(dirname(shim), { recursive: true, force: true }));
 
 function environment(): NodeJS.ProcessEnv {
   const faults = { ROLLCALL_FAULTS: join(root, 'faults'), ROLLCALL_FAULTS_DATA: join(root, 'data') };
@@ -30,7 +23,7 @@ async function writes(program: string, word: string): Promise<() => Promise<void
   const child = spawn(process.execPath, ['-e', program], { env: environment(), stdio: ['ignore', 'pipe', 'inherit'] });
   let said = '';
   child.stdout.on('data', (bytes: Buffer) => (said += bytes.toString()));
-  await until(async () => (said.includes(word) ? true : undefined), `"${word}"`);
+  await until(() => said.includes(word), `"${word}"`);
   return async () => {
     const gone = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGKILL');

@@ -1,8 +1,7 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
 import { root } from '../../../kit/project/project.ts';
 
 const skipping = `
@@ -13,16 +12,8 @@ it.todo('is not written');
 `;
 
 describe('SkipReporter', () => {
-  let folder: string;
-
-  beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rollcall-skips-'));
-  });
-
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
   function run(test: string, ci: string): { status: number | null; stderr: string } {
-    writeFileSync(join(folder, 'a.test.ts'), test);
+    const folder = dirname(new Scratch().write('a.test.ts', test));
     const reporter = join(root, 'test/kit/project/skip-reporter.ts');
     const options = ['--root', folder, '--globals', `--reporter=${reporter}`];
     const { VITEST: _vitest, VITEST_POOL_ID: _pool, VITEST_WORKER_ID: _worker, ...env } = process.env;

@@ -5,13 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Load } from '../../../kit/load/load.ts';
 import { Cluster } from '../../../kit/cluster/cluster.ts';
-import { WaitTimeoutError, until } from '../../../kit/fixtures/waiting.ts';
+import { until, WaitTimeoutError, waitTimeoutMs } from '../../../kit/fixtures/waiting.ts';
 import { RegistryStore } from '../../../kit/load/registry-store.ts';
 import { NameServer } from './name-server.ts';
 
 const ids = ['a', 'b', 'c'];
-// It takes 3 s on a quiet machine; two test files at a time and a slow disk can make it many times that.
-const wholeWithinMs = 60_000;
 const slowMs = 3_000;
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-names-'));
 const names = new NameServer();
@@ -51,11 +49,11 @@ const load = new Load({
 
 /** Does `step`, then waits until nobody is missing. */
 async function tell(what: string, step: (leader: string, follower: string) => Promise<void>): Promise<void> {
-  const { leaderId } = await cluster.whole(wholeWithinMs);
+  const { leaderId } = await cluster.whole();
   load.beginGap();
   await step(leaderId, ids.find((id) => id !== leaderId) ?? '');
   const startMs = performance.now();
-  await cluster.whole(wholeWithinMs);
+  await cluster.whole();
   const wholeMs = Math.round(performance.now() - startMs);
   process.stdout.write(`${what}: whole ${wholeMs} ms later, no write for ${load.gap.gapMs} ms\n`);
 }
@@ -70,13 +68,13 @@ async function renumber(id: string, address: string): Promise<void> {
 
 /** Checks that the others keep working while a member's name does not lead to it. */
 async function goOnWithout(id: string, renumbered: () => Promise<void>): Promise<void> {
-  const before = await cluster.whole(wholeWithinMs);
+  const before = await cluster.whole();
   await renumbered();
   const { acknowledged } = load;
   const asked = names.askedFor(nameOf(id));
-  await until(async () =>
-    load.acknowledged >= acknowledged + 200 && names.askedFor(nameOf(id)) >= asked + 2 ? true : undefined, `writes, and questions for the address of ${id}`, wholeWithinMs);
-  const after = await cluster.statusOf(before.memberId, wholeWithinMs);
+  const hasProgressed = () => load.acknowledged >= acknowledged + 200 && names.askedFor(nameOf(id)) >= asked + 2;
+  await until(hasProgressed, `writes, and queries for the address of ${id}`);
+  const after = await cluster.statusOf(before.memberId, waitTimeoutMs);
   if (after?.leaderId === before.leaderId && Number(after.term) === Number(before.term)) return;
   breaches.push(`${before.leaderId} led in term ${before.term}, then ${after?.leaderId} in term ${after?.term}`);
 }
@@ -107,11 +105,11 @@ async function main(): Promise<number> {
   try {
     await names.listen('127.0.0.53');
     cluster.startAll();
-    await cluster.whole(wholeWithinMs);
+    await cluster.whole();
     load.start();
     await moveAll();
     await load.pause();
-    await cluster.converged(wholeWithinMs);
+    await cluster.converged();
     const checked = await load.check(new Map(members.map(({ id, client }) => [id, `127.0.0.1:${client}`])));
     for (const violation of breaches) process.stdout.write(`BREACH: ${violation}\n`);
     process.stdout.write(`${load.acknowledged} acknowledged writes, ${checked} ids checked, ${load.unknown} failed\n`);
