@@ -37,7 +37,7 @@ export default defineConfig({
     // On two cores: tests of processes wait for two fifths of their time.
     maxWorkers: 3,
     teardownTimeout: 5_000,
-    reporters: ['default', './test/kit/project/skip-reporter.ts'],
+    reporters: ['default', './test/kit/project/skip-reporter.ts', './test/kit/project/time-reporter.ts'],
     passWithNoTests: false,
     projects: [
       folder('unit', random),

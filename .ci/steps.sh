@@ -1,11 +1,22 @@
 # shellcheck shell=bash
-# Shared by .ci/run and .ci/full: runs named steps, and prints their times at the end.
+# Shared by .ci/run and .ci/full: runs named steps, and ends with their times and the slowest test files.
 
 # Makes a skipped test fail the run.
 export CI=true
 
+ROLLCALL_TIMES="$(mktemp)"
+export ROLLCALL_TIMES
+
 summary=()
-trap 'printf "%s\n" "" "${summary[@]}" "$(duration "$SECONDS")  total"' EXIT
+trap report EXIT
+
+report() {
+  local seconds file
+  [ ! -s "$ROLLCALL_TIMES" ] || printf '\nThe slowest files:\n'
+  sort -rn "$ROLLCALL_TIMES" | sed -n 1,15p | while read -r seconds file; do echo "$(duration "$seconds")  $file"; done
+  rm -f "$ROLLCALL_TIMES"
+  printf '%s\n' '' "${summary[@]}" "$(duration "$SECONDS")  total"
+}
 
 duration() { printf '%3d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
