@@ -6,7 +6,7 @@ import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.t
 import { eventually, until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
-import { instanceOf, reasonOf, RegistryCaller } from './registry-caller.ts';
+import { instanceOf, reasonOf, RegistryCaller } from '../../kit/support/grpc/registry-caller.ts';
 
 /** The file size limit that simulates a full disk: a few dozen frames. */
 const fileBytesMax = 256 * 1024;

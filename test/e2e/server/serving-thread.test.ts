@@ -5,7 +5,7 @@ import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
 const mib = 1024 * 1024;
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
 
-const budget = (size: string): string => `limits:\n  memoryBytes: ${size}\nchecks:\n  networks: [127.0.0.0/8]`;
+const budget = (size: string): string => `limits:\n  memoryBytes: ${size}`;
 
 async function startMember(memory: string, nodeFlags: readonly string[] = []) {
   const cluster = await planCluster({ processes: true, configuration: budget(memory) });

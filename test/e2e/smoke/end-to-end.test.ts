@@ -5,8 +5,8 @@ import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { until, waitTimeoutMs } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { WatchReader } from '../server/registry-caller.ts';
-import { instanceOf, reasonOf, RegistryCaller } from '../server/registry-caller.ts';
+import type { WatchReader } from '../../kit/support/grpc/registry-caller.ts';
+import { instanceOf, reasonOf, RegistryCaller } from '../../kit/support/grpc/registry-caller.ts';
 
 const { KEEP_ALIVE_STATUS_RENEWED: renewed, KEEP_ALIVE_STATUS_UNKNOWN: unknown } = rollcall.v1.KeepAliveStatus;
 const stale = rollcall.v1.Consistency.CONSISTENCY_STALE;

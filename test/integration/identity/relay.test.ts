@@ -4,7 +4,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { buffer, text } from 'node:stream/consumers';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
-import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { IdentityFiles } from '../../../src/client/identity/identity-files.ts';
@@ -14,10 +14,10 @@ import { Relay } from '../../../src/identity/relay/relay.ts';
 import { createCa, createIssuer, type Issued } from '../../../src/server/certificate-authority.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { certificateOf, IdentityDirectory, idOf, newRoot, rootOfDomain } from '../../kit/support/client/identities.ts';
 
 const request = 'GET / HTTP/1.1\r\nHost: pay\r\n\r\n';
-const waiting = { timeout: 30_000 };
 let [root, otherRoot, pay, web] = [] as Issued[] as [Issued, Issued, Issued, Issued];
 
 beforeAll(async () => {
@@ -80,7 +80,7 @@ async function startRelay(
     files.close();
     return running;
   });
-  await vi.waitUntil(() => relay.isListening, waiting);
+  await until(() => relay.isListening);
   const held = <Kind extends Socket>(socket: Kind): Kind => {
     onTestFinished(() => void socket.destroy());
     return socket.on('error', () => undefined);
@@ -331,18 +331,18 @@ it('responds to health checks itself, and records no caller for them', async () 
 it('listens only while its program does, and nothing stands in the way', async () => {
   const { listen, plain, program, relay, state } = await startRelay('enforce');
   program.close();
-  await vi.waitUntil(() => !relay.isListening, waiting);
+  await until(() => !relay.isListening);
   await expect(once(plain(), 'connect')).rejects.toThrow('ECONNREFUSED');
   await listen();
-  await vi.waitUntil(() => relay.isListening, waiting);
+  await until(() => relay.isListening);
   state.obstacle = 'its certificate has expired';
-  await vi.waitUntil(() => !relay.isListening, waiting);
+  await until(() => !relay.isListening);
 });
 
 it.runIf(process.platform === 'linux')('opens no connections to see that its program still listens', async () => {
   let accepted = 0;
   const { relay, state } = await startRelay('report', { serve: () => void accepted++ });
-  await vi.waitUntil(() => state.examinations > 1, waiting);
+  await until(() => state.examinations > 1);
   expect([accepted, relay.isListening]).toEqual([1, true]);
 });
 
@@ -354,24 +354,24 @@ it('finds a program that listens beyond loopback, if the machine has another add
   const { listen, program, relay, state } = await startRelay('report');
   expect(state.exposed).toBeUndefined();
   program.close();
-  await vi.waitUntil(() => !relay.isListening, waiting);
+  await until(() => !relay.isListening);
   const everywhere = await listen('0.0.0.0');
-  await vi.waitUntil(() => relay.isListening, waiting);
+  await until(() => relay.isListening);
   expect(state.exposed !== undefined).toBe(other !== undefined);
   everywhere.close();
   await listen();
-  await vi.waitUntil(() => state.exposed === undefined, waiting);
+  await until(() => state.exposed === undefined);
   if (other !== undefined) await listen(other);
-  await vi.waitUntil(() => state.exposed === other, waiting);
+  await until(() => state.exposed === other);
 });
 
 it('limits stalled handshakes, and serves another address meanwhile', async () => {
   const { plain, secure, state } = await startRelay('enforce');
   const stalled = Array.from({ length: relayLimits.pendingMax + 50 }, () => plain('127.0.0.2'));
   for (const socket of stalled) socket.resume().write(Buffer.from([0x16, 3, 1]));
-  await vi.waitUntil(() => state.limits.length > 0, waiting);
+  await until(() => state.limits.length > 0);
   expect(await exchange(secure(web))).toBe(request);
-  await vi.waitUntil(() => stalled.every(({ destroyed }) => destroyed), waiting);
+  await until(() => stalled.every(({ destroyed }) => destroyed));
   expect(state.received).toBe(request);
 });
 
@@ -385,7 +385,7 @@ it('limits open connections, at the cost of the caller with the most', async () 
   }
   await closed(plain().end(request));
   expect(await exchange(secure(web))).toBe(request);
-  await vi.waitUntil(() => greedy.some(({ destroyed }) => destroyed), waiting);
+  await until(() => greedy.some(({ destroyed }) => destroyed));
   expect([greedy.filter(({ destroyed }) => destroyed).length, state.limits]).toEqual([
     1,
     ['6 connections', '6 connections'],

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { eventually } from '../../kit/fixtures/waiting.ts';
-import { consulApi, localChecks } from './consul-api.ts';
+import { consulApi } from './consul-api.ts';
 
-const cluster = await startCluster({ configuration: localChecks });
+const cluster = await startCluster();
 const client = cluster.client();
 const api = consulApi(cluster);
 const { call, put } = api;
@@ -195,7 +195,7 @@ describe('a service registered through the Consul API', () => {
   });
 
   it('accepts calls while the member is starting, since many clients do not retry', async () => {
-    const starting = await planCluster({ configuration: localChecks });
+    const starting = await planCluster();
     const early = consulApi(starting);
     // Only a refused connection is retried.
     const firstStatus = async (path: string, body: object) => (await eventually(() => early.put(path, body))).status;

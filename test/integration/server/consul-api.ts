@@ -1,8 +1,5 @@
 import type { TestCluster } from '../../kit/cluster/test-cluster.ts';
 
-/** Members connect to every instance that is registered through Consul's API, and the tests make up addresses. */
-export const localChecks = "checks: { networks: [127.0.0.0/8, '::1'] }\n";
-
 export interface Reply {
   readonly status: number;
   readonly index: string;

@@ -1,9 +1,9 @@
 // Sessions, the keys that they hold, and transactions of Consul's interface, on a real member.
 import { describe, expect, it } from 'vitest';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
-import { consulApi, localChecks } from './consul-api.ts';
+import { consulApi } from './consul-api.ts';
 
-const cluster = await startCluster({ configuration: localChecks });
+const cluster = await startCluster();
 const client = cluster.client();
 const { scratch } = cluster;
 const { call, get, put } = consulApi(cluster);

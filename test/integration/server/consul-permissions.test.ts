@@ -1,9 +1,9 @@
 // Service permissions in the Consul API, on a real member. access.test.ts covers keys and sessions.
 import { expect, it } from 'vitest';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
-import { consulApi, localChecks } from './consul-api.ts';
+import { consulApi } from './consul-api.ts';
 
-const cluster = await startCluster({ configuration: localChecks });
+const cluster = await startCluster();
 const root = cluster.client();
 /** The text of each token, by its name. The root has none. */
 const tokens = new Map<string, string>();

@@ -5,14 +5,13 @@ import { planMember } from '../../kit/cluster/member-plan.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { play, type RecordedCall } from '../../kit/processes/recorded-calls.ts';
 import { Comparison } from '../../kit/processes/recorded-differences.ts';
-import { localChecks } from './consul-api.ts';
 import { wanted } from './consul-differences.ts';
 
 const directory = new URL('../consul/recorded/', import.meta.url);
 /** One for each file: each was recorded by a server of its own. */
 const comparisons: Comparison[] = [];
 // The recordings name the node.
-const cluster = await startCluster({ members: [await planMember('dev', true)], configuration: localChecks });
+const cluster = await startCluster({ members: [await planMember('dev', true)] });
 
 it.each(readdirSync(directory))('responds like Consul: %s', async (file) => {
   const calls = JSON.parse(readFileSync(new URL(file, directory), 'utf8')) as readonly RecordedCall[];

@@ -1,9 +1,9 @@
 // Consul's interface on the port `listen.web` of a real member.
 import { beforeAll, describe, expect, it } from 'vitest';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
-import { consulApi, localChecks } from './consul-api.ts';
+import { consulApi } from './consul-api.ts';
 
-const cluster = await startCluster({ configuration: localChecks });
+const cluster = await startCluster();
 const client = cluster.client();
 const api = consulApi(cluster);
 const { get } = api;

@@ -1,7 +1,7 @@
 // What a new user sends first: a service, a port and a time to live, from each kind of client.
 import { describe, expect, it } from 'vitest';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
-import { RegistryCaller } from '../../e2e/server/registry-caller.ts';
+import { RegistryCaller } from '../../kit/support/grpc/registry-caller.ts';
 
 const cluster = await startCluster();
 const client = cluster.client();

@@ -5,7 +5,7 @@ import { until } from '../../kit/fixtures/waiting.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { instanceOf, RegistryCaller } from '../../e2e/server/registry-caller.ts';
+import { instanceOf, RegistryCaller } from '../../kit/support/grpc/registry-caller.ts';
 
 const instances = 10_000;
 /** The maximum batch size. */

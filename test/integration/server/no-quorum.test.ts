@@ -6,7 +6,7 @@ import { eventually, until } from '../../kit/fixtures/waiting.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { detailsOf, failureOf } from '../../kit/doubles/grpc-harness.ts';
-import { despiteElections, instanceOf, RegistryCaller } from '../../e2e/server/registry-caller.ts';
+import { despiteElections, instanceOf, RegistryCaller } from '../../kit/support/grpc/registry-caller.ts';
 
 const stale = rollcall.v1.Consistency.CONSISTENCY_STALE;
 

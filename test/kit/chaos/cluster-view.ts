@@ -53,25 +53,33 @@ export class ClusterView {
    */
   async whole(ids: readonly string[], timeoutMs: number): Promise<void> {
     let reached: number | undefined;
-    await until(async () => {
-      const statuses = [...(await this.statuses(ids, busyMsMax)).values()];
-      const leaders = new Set(statuses.map(({ leaderId }) => leaderId));
-      if (statuses.length < ids.length || leaders.size !== 1 || leaders.has('')) return undefined;
-      const applied = statuses.map(({ appliedIndex }) => Number(appliedIndex));
-      reached ??= Math.max(...applied);
-      return Math.min(...applied) >= reached ? true : undefined;
-    }, `members ${ids.join(', ')} to follow one leader and catch up`, timeoutMs);
+    await until(
+      async () => {
+        const statuses = [...(await this.statuses(ids, busyMsMax)).values()];
+        const leaders = new Set(statuses.map(({ leaderId }) => leaderId));
+        if (statuses.length < ids.length || leaders.size !== 1 || leaders.has('')) return undefined;
+        const applied = statuses.map(({ appliedIndex }) => Number(appliedIndex));
+        reached ??= Math.max(...applied);
+        return Math.min(...applied) >= reached ? true : undefined;
+      },
+      `members ${ids.join(', ')} to follow one leader and catch up`,
+      timeoutMs,
+    );
   }
 
   /** Waits until the members have the same applied index and state hash. Returns the index and revision. */
   equal(ids: readonly string[], timeoutMs: number): Promise<{ readonly index: number; readonly revision: number }> {
-    return until(async () => {
-      const statuses = [...(await this.statuses(ids)).values()];
-      const [first] = statuses;
-      const states = new Set(statuses.map(({ appliedIndex, stateHash }) => `${appliedIndex} ${stateHash}`));
-      if (first === undefined || statuses.length !== ids.length || states.size !== 1) return undefined;
-      return { index: Number(first.appliedIndex), revision: Number(first.revision) };
-    }, `members ${ids.join(', ')} to hold the same state`, timeoutMs);
+    return until(
+      async () => {
+        const statuses = [...(await this.statuses(ids)).values()];
+        const [first] = statuses;
+        const states = new Set(statuses.map(({ appliedIndex, stateHash }) => `${appliedIndex} ${stateHash}`));
+        if (first === undefined || statuses.length !== ids.length || states.size !== 1) return undefined;
+        return { index: Number(first.appliedIndex), revision: Number(first.revision) };
+      },
+      `members ${ids.join(', ')} to hold the same state`,
+      timeoutMs,
+    );
   }
 
   /** Returns the members' lowest applied index, or undefined if any does not respond. */

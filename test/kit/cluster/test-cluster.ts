@@ -15,11 +15,12 @@ import { VirtualClock } from './virtual-clock.ts';
 
 /**
  * A stall of a few seconds causes no election, and no call times out at the member. A leader that stops or is killed is
- * still replaced at once. As in `rollcall dev`, a test may do everything.
+ * still replaced at once. As in `rollcall dev`, a test may do everything. Members probe no made-up address.
  */
 const testSettings = `
 raft: { electionTicksMin: 100, electionTicksMax: 140 }
-auth: { administrators: [anonymous, 'cert:example'] }`;
+auth: { administrators: [anonymous, 'cert:example'] }
+checks: { networks: [127.0.0.0/8, '::1'] }`;
 
 /** The product's default, for tests of a frozen leader or a lost quorum. */
 export const fastElections = 'raft: { electionTicksMin: 10, electionTicksMax: 20 }\n';

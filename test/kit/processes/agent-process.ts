@@ -40,10 +40,14 @@ export class AgentProcess {
     killOnExit(child);
     this.log = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (this.log += String(chunk)));
-    const [, http = '', dns = ''] = await until(async () => {
-      if (child.exitCode !== null) throw new Error(`the agent has exited: ${this.log}`);
-      return /"http":"(.*?)","dns":"(.*?)"/.exec(this.log) ?? undefined;
-    }, 'the agent to listen', 60_000);
+    const [, http = '', dns = ''] = await until(
+      async () => {
+        if (child.exitCode !== null) throw new Error(`the agent has exited: ${this.log}`);
+        return /"http":"(.*?)","dns":"(.*?)"/.exec(this.log) ?? undefined;
+      },
+      'the agent to listen',
+      60_000,
+    );
     this.#http = http;
     this.dns.setServers([dns]);
   }

@@ -42,12 +42,16 @@ export class ExampleService {
     const [port = 0] = await freePorts(1);
     const service = variables.ROLLCALL_SERVICE;
     const started = new ExampleService(program, port, variables);
-    await until(async () => {
-      await sleep(200);
-      assert.equal(started.#child.exitCode, null, `${service} has exited`);
-      const { instances } = await client.discover({ service });
-      return instances.find(({ callable, endpoints }) => callable && endpoints[0]?.port === port);
-    }, `the registration of ${service}`, timeout);
+    await until(
+      async () => {
+        await sleep(200);
+        assert.equal(started.#child.exitCode, null, `${service} has exited`);
+        const { instances } = await client.discover({ service });
+        return instances.find(({ callable, endpoints }) => callable && endpoints[0]?.port === port);
+      },
+      `the registration of ${service}`,
+      timeout,
+    );
     return started;
   }
 

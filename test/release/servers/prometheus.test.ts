@@ -38,12 +38,16 @@ it('Prometheus scrapes the instances that are registered', async (context) => {
   const [own] = await freePorts(1);
   const args = [`--config.file=${file}`, `--storage.tsdb.path=${directory}`, `--web.listen-address=127.0.0.1:${own}`];
   prometheus = spawn('prometheus', args, { stdio: 'ignore' });
-  const metric = await until(async () => {
-    const response = await fetch(`http://127.0.0.1:${own}/api/v1/query?query=up==1`).catch(() => undefined);
-    if (response?.ok !== true) return undefined;
-    const { data } = (await response.json()) as { data: { result: { metric: object }[] } };
-    return data.result[0]?.metric;
-  }, 'a scrape', 60_000);
+  const metric = await until(
+    async () => {
+      const response = await fetch(`http://127.0.0.1:${own}/api/v1/query?query=up==1`).catch(() => undefined);
+      if (response?.ok !== true) return undefined;
+      const { data } = (await response.json()) as { data: { result: { metric: object }[] } };
+      return data.result[0]?.metric;
+    },
+    'a scrape',
+    60_000,
+  );
   expect(metric).toMatchObject({ instance: http, service: 'web' });
   await dev.kill();
 });

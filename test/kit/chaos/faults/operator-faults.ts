@@ -12,14 +12,18 @@ function done(text: string, evidence: string): Injected {
 
 /** Retries an admin operation after a temporary rejection: another change in progress, or a lost leader. */
 function untilTaken<T>(what: string, order: () => Promise<T>): Promise<T> {
-  return until(async () => {
-    try {
-      return await order();
-    } catch (error) {
-      if (error instanceof ClientError) return undefined;
-      throw error;
-    }
-  }, what, orderMsMax);
+  return until(
+    async () => {
+      try {
+        return await order();
+      } catch (error) {
+        if (error instanceof ClientError) return undefined;
+        throw error;
+      }
+    },
+    what,
+    orderMsMax,
+  );
 }
 
 export const operatorFaults: readonly Fault[] = [
@@ -63,8 +67,7 @@ export const operatorFaults: readonly Fault[] = [
         return members.find(({ memberId }) => memberId === id)?.kind ?? 'absent';
       };
       await place.start(id);
-      await until(async () =>
-        (await kindOf()) === 'voter' ? true : undefined, `${id} to become a voter`, orderMsMax);
+      await until(async () => ((await kindOf()) === 'voter' ? true : undefined), `${id} to become a voter`, orderMsMax);
       await untilTaken(`${id} to be removed`, async () => {
         if ((await kindOf()) !== 'absent') await operator.cluster.removeMember({ memberId: id });
         return true;

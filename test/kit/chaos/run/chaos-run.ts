@@ -352,11 +352,15 @@ export class ChaosRun {
   /** Waits until every watch has reached `revision` and gone idle. */
   async #allRead(workload: Workload, revision: number, mendedMs: number): Promise<void> {
     try {
-      await until(async () => {
-        const nowMs = this.#world.monotonicMs();
-        if (nowMs - mendedMs <= calmMsMin || nowMs - this.#watchedMs <= silenceMs) return undefined;
-        return workload.behind(revision).length === 0 ? true : undefined;
-      }, 'every watch to be told everything', recoveryMsMax);
+      await until(
+        async () => {
+          const nowMs = this.#world.monotonicMs();
+          if (nowMs - mendedMs <= calmMsMin || nowMs - this.#watchedMs <= silenceMs) return undefined;
+          return workload.behind(revision).length === 0 ? true : undefined;
+        },
+        'every watch to be told everything',
+        recoveryMsMax,
+      );
     } catch (error) {
       const behind = workload.behind(revision).join(', ');
       throw new Error(`${reasonOf(error)}: the state is at revision ${revision}, ${behind}`, { cause: error });

@@ -79,10 +79,14 @@ export class Members {
   async start(member: Member): Promise<void> {
     this.cluster.start(member.id);
     await this.#updateRelays(member);
-    await until(() => {
-      if (!this.cluster.isRunning(member.id)) throw new Error(this.cluster.logTail(member.id, 3));
-      return this.cluster.statusOf(member.id);
-    }, `member ${member.id} to start`, waitTimeoutMs);
+    await until(
+      () => {
+        if (!this.cluster.isRunning(member.id)) throw new Error(this.cluster.logTail(member.id, 3));
+        return this.cluster.statusOf(member.id);
+      },
+      `member ${member.id} to start`,
+      waitTimeoutMs,
+    );
   }
 
   async kill(member: Member, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {

@@ -1,11 +1,11 @@
 // Calls one member over its real port and decodes the responses, without the client library.
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { Client, credentials } from '@grpc/grpc-js';
-import { cleanUp } from '../../kit/fixtures/cleanup.ts';
-import { until } from '../../kit/fixtures/waiting.ts';
-import { rollcall } from '../../../src/gen/rollcall.js';
-import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
-import { detailsOf, drainedStream, RawClient } from '../../kit/doubles/grpc-harness.ts';
+import { cleanUp } from '../../fixtures/cleanup.ts';
+import { until } from '../../fixtures/waiting.ts';
+import { rollcall } from '../../../../src/gen/rollcall.js';
+import { leaderLost } from '../../../../src/registry/api/retried-writes.ts';
+import { detailsOf, drainedStream, RawClient } from '../../doubles/grpc-harness.ts';
 
 const { v1 } = rollcall;
 
