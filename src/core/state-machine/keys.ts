@@ -36,7 +36,10 @@ export const tableIdLengthMax = 1_024;
 export const recordBytesMax = 16 * 1024 * 1024;
 const plainId = /^[!-~]{1,1024}$/;
 /** The longest scope is a namespace, a separator and a service. */
-const tableRecord = /^i\/([a-z]{1,16})\/([!-.0-~]{0,257})\/([!-~]{1,1024}| [\w-]{1,3072})$/;
+const headPattern = '^i/([a-z]{1,16})/([!-.0-~]{0,257})/';
+const encodedIdLengthMax = 3_072;
+const tableHead = new RegExp(`${headPattern}$`);
+const tableRecord = new RegExp(`${headPattern}([!-~]{1,1024}| [\\w-]{1,${encodedIdLengthMax}})$`);
 
 export type ParsedKey =
   | { readonly kind: 'meta' }
@@ -81,9 +84,12 @@ export function lostKey(sessionId: number, instance: string): string {
 
 /** Throws InvariantError for a scope or an id that no key can hold. */
 export function tableRecordKey(table: string, scope: string, id: string): string {
-  const key = `i/${table}/${scope}/${plainId.test(id) ? id : ` ${Buffer.from(id).toString('base64url')}`}`;
-  assert(tableRecord.test(key) && !scope.includes('/'), () => malformed(key));
-  return key;
+  const head = `i/${table}/${scope}/`;
+  const written = plainId.test(id) ? id : ` ${Buffer.from(id).toString('base64url')}`;
+  // The id has valid characters either way, and can be too long to scan again.
+  const isValid = tableHead.test(head) && id !== '' && written.length <= 1 + encodedIdLengthMax;
+  assert(isValid && !scope.includes('/'), () => malformed(head + written));
+  return head + written;
 }
 
 export function tableChangeKey(table: string, sequence: number): string {

@@ -3,6 +3,8 @@ import { sha256Head, sha256HeadOf, sha256HeadWords } from '../../../base/encodin
 
 export const keyLengthBytes = 4;
 const copiedBytesMax = 32 * 1024;
+/** A loop copies a short key without the cost of a call into Node.js. */
+const loopedKeyLengthMax = 128;
 const records = new Scratch();
 
 /**
@@ -62,7 +64,8 @@ export class StateHash {
     const length = isLong ? valueAt : valueAt + value.length;
     const scratch = records.take(length);
     for (let at = 0; at < keyLengthBytes; at += 1) scratch[at] = key.length >>> (24 - 8 * at);
-    for (let at = 0; at < key.length; at += 1) scratch[keyLengthBytes + at] = key.charCodeAt(at);
+    if (key.length > loopedKeyLengthMax) scratch.write(key, keyLengthBytes, 'latin1');
+    else for (let at = 0; at < key.length; at += 1) scratch[keyLengthBytes + at] = key.charCodeAt(at);
     if (isLong) {
       sha256HeadOf(scratch, value, this.#summand);
       return;

@@ -61,11 +61,13 @@ export function encodeEnvelope(key: Uint8Array, payload: Uint8Array): Buffer {
 
 /** Up to this size, copying key and payload together takes less time than a second call of zlib. */
 const joinedBytesMax = 1_000;
+/** A loop copies a short key without the cost of a call into Node.js. */
+const loopedKeyLengthMax = 128;
 const [keys, joined, envelopes] = [new Scratch(), new Scratch(), new Scratch()];
 
 /** Like `encodeStateKey`, but the result is valid only until the next call. */
 export function lentStateKey(key: string): Buffer {
-  if (key === '' || key.length > stateKeyBytesMax) return encodeStateKey(key);
+  if (key === '' || key.length > loopedKeyLengthMax) return encodeStateKey(key);
   const bytes = keys.take(key.length);
   for (let at = 0; at < key.length; at += 1) {
     const code = key.charCodeAt(at);
