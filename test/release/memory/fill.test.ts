@@ -1,12 +1,11 @@
 // Three members under a limit that the kernel enforces. One cluster takes all loads in turn, since memory that one kind
 // of data has freed must serve the next kind.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ServiceError } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { GrpcCalls, retryable } from '../../kit/processes/grpc-calls.ts';
 import { canLimitMemory, MemoryGroups } from '../../kit/processes/memory-groups.ts';
 import { Cluster } from '../../kit/cluster/cluster.ts';
@@ -19,7 +18,12 @@ import { type Call, type Load, loads, untilKnown } from './loads.ts';
 const mib = 1024 * 1024;
 const writers = 32;
 const waitMs = 180_000;
-const eventually = { timeout: waitMs, interval: 500 };
+/** The least that the manual recommends. Its table of measurements has 512. */
+const limitMib = Number(process.env['ROLLCALL_LIMIT_MIB'] ?? 384);
+const equal = [limitMib, limitMib, limitMib];
+/** The default in 512 MiB. In any limit, the large keys must outgrow the log. */
+const configuration = `storage: { logKeepBytes: ${(limitMib * mib) / 8} }`;
+const polling = { timeout: waitMs, interval: 500 };
 
 function executable(directory: string): string[] {
   execFileSync('npm', ['run', '--silent', 'release', '--', '--only-executable', '--out', directory], { cwd: root });
@@ -27,11 +31,11 @@ function executable(directory: string): string[] {
 }
 
 describe.each([
-  { name: 'the npm package in 512 MiB', commandIn: () => [process.execPath, launcher], limits: [512, 512, 512] },
-  { name: 'the executable in 512 MiB', commandIn: executable, limits: [512, 512, 512] },
+  { name: 'the npm package', commandIn: () => [process.execPath, launcher], limits: equal },
+  { name: 'the executable', commandIn: executable, limits: equal },
   { name: 'one smaller voter', commandIn: () => [process.execPath, launcher], limits: [1_024, 1_024, 384] },
 ])('$name', { timeout: 1_800_000 }, ({ commandIn, limits }) => {
-  let directory: string;
+  let scratch: Scratch;
   let groups: MemoryGroups;
   let cluster: Cluster;
   let consul: string;
@@ -54,13 +58,20 @@ describe.each([
   });
   beforeAll(async () => {
     if (!canLimitMemory()) return;
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-memory-'));
+    scratch = new Scratch();
+    const directory = scratch.path;
     const members = await planMembers(limits.length, true);
     groups = new MemoryGroups(directory, new Map(members.map(({ id }, i) => [id, (limits[i] ?? 0) * mib])));
     const onExit = (id: string, code: number | null, signal: string | null) => exits.push(`${id} ${signal ?? code}`);
-    cluster = new Cluster({ directory, members, launcher: groups.launcher(commandIn(directory)), onExit });
+    cluster = new Cluster({
+      directory,
+      members,
+      configuration,
+      launcher: groups.launcher(commandIn(directory)),
+      onExit,
+    });
     cluster.startAll();
-    await cluster.whole(waitMs);
+    await cluster.ready(waitMs);
     consul = `http://127.0.0.1:${members[0]?.web}`;
     sampler = setInterval(() => {
       for (const { id } of members) peaks.set(id, Math.max(peaks.get(id) ?? 0, groups.anonymousBytes(id)));
@@ -71,7 +82,7 @@ describe.each([
     calls.close();
     await cluster?.stop();
     groups?.remove();
-    if (canLimitMemory()) rmSync(directory, { recursive: true, force: true });
+    scratch?.remove();
   });
 
   /** A rejected writer backs off, as clients do. */
@@ -135,7 +146,7 @@ describe.each([
 
   it.each(Object.entries(loads))('survives %s, and recovers when they are deleted', async (name, loadOf) => {
     const load = loadOf(call, consul);
-    await vi.waitFor(() => setStatus('passing', ''), eventually);
+    await vi.waitFor(() => setStatus('passing', ''), polling);
     await fill(load);
     const [fullMib, instances] = [await stateMib(), (await cluster.whole(waitMs)).instances];
 
@@ -152,17 +163,20 @@ describe.each([
       expect(exits).toEqual([]);
     }
 
+    const startMs = performance.now();
     await load.removeAll();
-    await vi.waitFor(() => load.add(), eventually);
+    const seconds = Math.round((performance.now() - startMs) / 1_000);
+    await vi.waitFor(() => load.add(), polling);
     await load.removeAll();
     await vi.waitFor(async () => {
       for (const status of (await cluster.converged(waitMs)).values()) {
         expect(Number(status.memoryUsedBytes)).toBeLessThan(0.75 * Number(status.memoryBudgetBytes));
       }
-    }, eventually);
+    }, polling);
     expect(exits).toEqual([]);
     const peakMib = [...peaks.values()].map((bytes) => Math.round(bytes / mib)).join(', ');
-    process.stdout.write(`${name}: full at ${fullMib} MiB of state, ${instances} instances; peaks ${peakMib} MiB\n`);
+    const full = `full at ${fullMib} MiB of state, ${instances} instances`;
+    process.stdout.write(`${name}: ${full}; peaks ${peakMib} MiB; deleted in ${seconds} s\n`);
   });
 
   // After the large keys, the voter needs a snapshot. After the many keys, it can replay the log.
