@@ -1,9 +1,6 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
@@ -17,13 +14,6 @@ export const timeout = 120_000;
 export interface ServiceCommand {
   readonly command: readonly string[];
   readonly cwd?: string;
-}
-
-/** Creates a directory outside the checkout, which lasts until the end of the test. */
-export function testDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-clients-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
 }
 
 /** A process of the service in `examples`, in any language. It is killed at the end of the test. */

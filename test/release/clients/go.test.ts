@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { testDirectory } from './example-service.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { expectWorkingService } from './installed-service.ts';
 import { expectWorkingApplication, startShop } from './matrix.ts';
 
@@ -41,13 +41,13 @@ async function checkInstallation(directory: string, commands: readonly string[])
 }
 
 it('the Go module works when installed from its package', { timeout }, async () => {
-  const directory = testDirectory();
+  const directory = new Scratch().path;
   await checkInstallation(directory, [guideBlock('=../rollcall-go')]);
   expect(readFileSync(join(directory, 'shop/go.mod'), 'utf8')).toContain('=> ../rollcall-go');
 });
 
 it('the Go module works when installed from a git URL', { timeout }, async () => {
-  const directory = testDirectory();
+  const directory = new Scratch().path;
   await checkInstallation(directory, [
     'mkdir -p ../rollcall/clients',
     'mv ../rollcall-go ../rollcall/clients/go',
@@ -73,7 +73,7 @@ describe.each(['oldest', 'newest'])('with the %s Go', { timeout }, (age) => {
   });
 
   it("the guide's service works, also without a member", async () => {
-    const service = join(testDirectory(), 'service');
+    const service = new Scratch().file('service');
     const source = guideBlock('package main')
       .replace('"io"', '"io"; "os"')
       .replace(':8081"', ':" + os.Getenv("PORT")')
@@ -85,7 +85,7 @@ describe.each(['oldest', 'newest'])('with the %s Go', { timeout }, (age) => {
   });
 
   it('lists, watches, updates, checks and writes work at a real member', async () => {
-    const file = join(testDirectory(), 'operations');
+    const file = new Scratch().file('operations');
     await go('build', '-o', file, join(import.meta.dirname, 'go/operations.go'));
     const shop = await startShop({ PROGRAM: file });
     const program = shop.start('"$PROGRAM"');

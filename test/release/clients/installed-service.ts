@@ -1,46 +1,22 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { runCommand } from '../../kit/processes/command.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { makeTls } from '../../kit/cluster/tls-files.ts';
-import { ExampleService, type ServiceCommand, testDirectory, timeout } from './example-service.ts';
+import { expect } from 'vitest';
+import { fastElections, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { ExampleService, type ServiceCommand } from './example-service.ts';
 
 /** Starts a member with TLS and enforced roles. The token has only the permissions that `front` needs. */
 async function startSecuredMember() {
-  const directory = testDirectory();
-  const members = await planMembers(1);
-  const { configurations, client: certificate } = await makeTls(join(directory, 'tls'), members);
-  const configuration = `${configurations.get('a')}auth:\n  administrators: [cert:example]\n`;
-  const cluster = new Cluster({ directory, members, configuration });
-  onTestFinished(() => cluster.stop());
-  cluster.startAll();
-  await cluster.leader(timeout);
-
-  const server = cluster.clientAddresses.join();
-  const tls = {
-    ca: certificate.ROLLCALL_CA,
-    certificate: certificate.ROLLCALL_CERTIFICATE,
-    key: certificate.ROLLCALL_KEY,
-  };
-  const admin = new RollcallClient({ servers: server, tls });
-  onTestFinished(() => admin.close());
-  await expect.poll(async () => (await admin.status()).featureLevel).toBeGreaterThanOrEqual(5);
-  const tokenFile = join(directory, 'token');
+  const configuration = `${fastElections}auth: { administrators: ['cert:example'] }`;
+  const cluster = await startCluster({ processes: true, tls: true, configuration });
+  const admin = cluster.client();
   const { token } = await admin.access.createToken({ name: 'front' });
-  writeFileSync(tokenFile, `${token}\r\n`);
-  const options = Object.entries({ server, ...tls }).map(([name, value]) => `--${name}=${value}`);
+  const tokenFile = cluster.scratch.write('token', `${token}\r\n`);
   const rules = '--allow register=front --allow read=back --allow read=key:default/shop/*';
-  for (const command of [`role set front ${rules} --for token:front`, 'role enforce on']) {
-    await runCommand([...command.split(' '), ...options], timeout);
-  }
+  await cluster.must(`role set front ${rules} --for token:front`);
+  await cluster.must('role enforce on');
   return {
     admin,
     token,
-    withCertificate: { ...certificate, ROLLCALL_SERVER: server },
-    withToken: { ROLLCALL_CA: tls.ca, ROLLCALL_TOKEN_FILE: tokenFile, ROLLCALL_SERVER: server },
+    withCertificate: cluster.environment,
+    withToken: { ROLLCALL_CA: cluster.tls.ca, ROLLCALL_TOKEN_FILE: tokenFile, ROLLCALL_SERVER: cluster.servers },
   };
 }
 

@@ -1,17 +1,18 @@
 // Builds the Java examples outside the checkout, against the packaged artifacts. Needs `make programs` first.
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
-import { homedir, tmpdir } from 'node:os';
+import { cpSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { expectWorkingService } from './installed-service.ts';
 
 const timeout = 400_000;
 const quickJvm = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const { version } = JSON.parse(readText('package.json')) as { version: string };
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-java-'));
+const directory = new Scratch().path;
 const repository = join(directory, 'repository');
 
 async function run(cwd: string, file: string, ...args: string[]): Promise<void> {
@@ -38,8 +39,6 @@ beforeAll(async () => {
   linkCache('io', 'rollcall');
   await run(directory, 'tar', '-xzf', `rollcall-maven-${version}.tar.gz`, '-C', repository);
 }, timeout);
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 it.each([
   ['java', 'Main', 'java.md'],

@@ -5,30 +5,23 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { productDefaults, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { sleep } from '../../kit/fixtures/waiting.ts';
 import { killOnExit, launcher } from '../../kit/processes/launcher.ts';
-import { testDirectory, timeout } from './example-service.ts';
+import { timeout } from './example-service.ts';
 
 export const slow = { timeout: 5 * timeout };
 export const polling = { timeout, interval: 200 };
 
 /** Starts a member, the service `back` and a setting. */
 export async function startShop(variables: NodeJS.ProcessEnv = {}) {
-  const directory = testDirectory();
-  const cluster = new Cluster({ directory, members: await planMembers(1) });
-  onTestFinished(() => cluster.stop());
-  cluster.startAll();
-  await cluster.leader(timeout);
-  const client = new RollcallClient({ servers: cluster.clientAddresses.join() });
-  onTestFinished(() => client.close());
-  const [port = 0, backPort = 0] = await freePorts(2);
-  const back = createServer({ keepAliveTimeout: 0 }, (_, response) => response.end('back'));
-  await once(back.listen(backPort, '127.0.0.1'), 'listening');
-  onTestFinished(() => void back.close());
+  const cluster = await startCluster({ processes: true, configuration: productDefaults });
+  const { directory } = cluster;
+  const client = cluster.client();
+  const [port = 0] = await freePorts(1);
+  const backPort = await listen(createServer({ keepAliveTimeout: 0 }, (_, response) => response.end('back')));
   const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: backPort }];
   await client.register({ instance: { service: 'back', id: 'back', endpoints }, lifetime: { persistent: true } });
   await client.config.put('shop/greeting', 'hello');
@@ -38,7 +31,7 @@ export async function startShop(variables: NodeJS.ProcessEnv = {}) {
     NODE: process.execPath,
     LAUNCHER: launcher,
     PORT: `${port}`,
-    ROLLCALL_SERVER: cluster.clientAddresses.join(),
+    ROLLCALL_SERVER: cluster.servers,
     ROLLCALL_CACHE: join(directory, 'cache'),
   };
   return {

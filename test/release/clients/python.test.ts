@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText, root } from '../../kit/project/project.ts';
-import { testDirectory, timeout } from './example-service.ts';
+import { timeout } from './example-service.ts';
 import { expectWorkingService } from './installed-service.ts';
 
 const run = promisify(execFile);
@@ -16,7 +17,7 @@ const example = readText('examples/python/main.py');
 
 /** Runs a `pip install` command in a new virtual environment, and then the example. */
 async function checkInstallation(command: string, variables: NodeJS.ProcessEnv): Promise<void> {
-  const cwd = testDirectory();
+  const cwd = new Scratch().path;
   const tools = join(library, '.venv/bin');
   const python = join(cwd, 'venv/bin/python');
   await run(join(tools, 'python'), ['-m', 'venv', '--without-pip', 'venv'], { cwd });
@@ -41,7 +42,7 @@ it('the guide shows the example', () => {
 });
 
 it('the example runs on the wheel', { timeout: 3 * timeout }, async () => {
-  const directory = testDirectory();
+  const directory = new Scratch().path;
   await run('make', ['-C', library, 'package', `OUT=${directory}`], { timeout });
   const { version } = JSON.parse(readText('package.json')) as { version: string };
   const wheel = `rollcall_client-${version.replace('-dev', '.dev0')}-py3-none-any.whl`;
@@ -50,7 +51,7 @@ it('the example runs on the wheel', { timeout: 3 * timeout }, async () => {
 });
 
 it('the example runs on an installation from a git URL', { timeout: 3 * timeout }, async () => {
-  const cwd = testDirectory();
+  const cwd = new Scratch().path;
   for (const name of ['.gitignore', 'README.md', 'pyproject.toml', 'src']) {
     cpSync(join(library, name), join(cwd, 'clients/python', name), { recursive: true });
   }

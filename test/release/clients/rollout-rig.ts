@@ -7,6 +7,7 @@ import { onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Rollout } from '../../../src/client/types.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { allCallers } from '../../kit/scenarios/callers/all-callers.ts';
 import type { Outcome } from '../../kit/scenarios/rig/arrivals.ts';
@@ -15,7 +16,7 @@ import { Members } from '../../kit/scenarios/rig/members.ts';
 import { providerSchema } from '../../kit/scenarios/rig/providers.ts';
 import { Workspace } from '../../kit/scenarios/rig/workspace.ts';
 import { World } from '../../kit/scenarios/world.ts';
-import { testDirectory, timeout } from './example-service.ts';
+import { timeout } from './example-service.ts';
 
 export const languages = ['typescript', 'go', 'python', 'java'];
 export const kinds = allCallers.filter(({ name }) => languages.includes(name));
@@ -33,7 +34,7 @@ export interface Rig {
 }
 
 export async function startRig(): Promise<Rig> {
-  const directory = testDirectory();
+  const directory = new Scratch().path;
   const members = await Members.plan(directory, 3, {});
   const target = { service: '', namespace: 'default' };
   const world = new World({ directory, target, limits: {}, log: () => undefined }, members, kinds);
@@ -43,7 +44,7 @@ export async function startRig(): Promise<Rig> {
     return world.close();
   });
   await Promise.all(members.all.map((member) => members.start(member)));
-  await members.cluster.leader(timeout);
+  await members.cluster.ready(timeout);
   await Promise.all(world.participants.map((participant) => world.start(participant)));
   return { world, client };
 }

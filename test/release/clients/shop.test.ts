@@ -1,15 +1,14 @@
 // Each call passes through the example service of every library, and its response lists the versions on its way.
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { productDefaults, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { libraryProgram } from '../../kit/processes/library-programs.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { sleep } from '../../kit/fixtures/waiting.ts';
+import { sleep, until } from '../../kit/fixtures/waiting.ts';
 import { root } from '../../kit/project/project.ts';
-import { ExampleService, testDirectory, timeout } from './example-service.ts';
+import { ExampleService, timeout } from './example-service.ts';
 
 const typescript = [process.execPath, '--import', 'tsx', 'examples/typescript/main.ts'];
 /** Each service calls the next. */
@@ -65,13 +64,13 @@ class Shop {
   /** Returns the next responses, and expects that no call has ever failed. */
   async sample(count: number): Promise<string[]> {
     const start = this.responses.length;
-    await vi.waitUntil(() => this.#failures.length > 0 || this.responses.length >= start + count, { timeout });
+    await until(() => this.#failures.length > 0 || this.responses.length >= start + count);
     assert.deepEqual(this.#failures, []);
     return this.responses.slice(start, start + count);
   }
 
   async awaitOnly(response: string): Promise<void> {
-    await vi.waitUntil(async () => (await this.sample(30)).every((each) => each === response), { timeout });
+    await until(async () => (await this.sample(30)).every((each) => each === response), `only ${response}`);
   }
 
   async #call(): Promise<void> {
@@ -89,11 +88,8 @@ class Shop {
 it('a shop in four languages loses no call in deployments and outages', async (context) => {
   const isBuilt = Object.values(commands).every(([file = '']) => existsSync(file));
   context.skip(!isBuilt, 'needs `.ci/install clients`');
-  const cluster = new Cluster({ directory: testDirectory(), members: await planMembers(3) });
-  onTestFinished(() => cluster.stop());
-  cluster.startAll();
-  await cluster.leader(timeout);
-  const shop = new Shop(cluster.clientAddresses.join());
+  const cluster = await startCluster({ size: 3, processes: true, configuration: productDefaults });
+  const shop = new Shop(cluster.servers);
   const stable = await shop.deploy('v1');
   shop.startCustomer();
   shop.startCustomer();

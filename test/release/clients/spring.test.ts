@@ -1,21 +1,20 @@
 // Runs the applications of clients/java/matrix. Needs `make -C clients/java matrix` first.
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer, type ServerOptions } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { beforeEach, expect, it, vi } from 'vitest';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { productDefaults, startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { sleep } from '../../kit/fixtures/waiting.ts';
 import { readText, root } from '../../kit/project/project.ts';
-import { ExampleService, testDirectory, timeout } from './example-service.ts';
+import { ExampleService, timeout } from './example-service.ts';
 
 const built = join(root, 'clients/java/matrix/target');
 const testTimeout = 600_000;
@@ -50,28 +49,23 @@ greeting: inactive
 `;
 const passphrase = 'password';
 
-let cluster: Cluster;
+let cluster: TestCluster;
 let client: RollcallClient;
 /** Has a certificate for the name pay, which the applications trust. */
 let keyStore: string;
 
 beforeEach(async (context) => {
   context.skip(!existsSync(built), 'needs `.ci/install clients`');
-  cluster = new Cluster({ directory: testDirectory(), members: await planMembers(1) });
-  onTestFinished(() => cluster.stop());
-  cluster.startAll();
-  await cluster.leader(timeout);
-  client = new RollcallClient({ servers: cluster.clientAddresses.join() });
-  onTestFinished(() => client.close());
-  keyStore = join(testDirectory(), 'pay.p12');
+  cluster = await startCluster({ processes: true, configuration: productDefaults });
+  client = cluster.client();
+  keyStore = new Scratch().file('pay.p12');
   const certificate = ['-genkeypair', '-keyalg', 'EC', '-dname', 'CN=pay', '-ext', 'san=dns:pay'];
   execFileSync('keytool', [...certificate, '-keystore', keyStore, '-storepass', passphrase], { stdio: 'pipe' });
 });
 
 async function importSettings(): Promise<void> {
-  const file = join(testDirectory(), 'application.yml');
-  writeFileSync(file, settings);
-  const options = ['--format', 'spring', '--prefix', 'config/application/', '--server', cluster.clientAddresses.join()];
+  const file = new Scratch().write('application.yml', settings);
+  const options = ['--format', 'spring', '--prefix', 'config/application/', '--server', cluster.servers];
   await runCommand(['config', 'import', file, ...options], timeout);
 }
 
@@ -82,7 +76,7 @@ async function start(main: string, boot: string) {
   const trust = [`-Djavax.net.ssl.trustStore=${keyStore}`, `-Djavax.net.ssl.trustStorePassword=${passphrase}`];
   const jvm = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', ...trust, '-cp', classpath];
   const command = [...jvm, `matrix.${main}`, `--server.port=\${PORT}`, ...commonProperties.map((each) => `--${each}`)];
-  const variables = { ROLLCALL_SERVER: cluster.clientAddresses.join(), ROLLCALL_SERVICE: service };
+  const variables = { ROLLCALL_SERVER: cluster.servers, ROLLCALL_SERVICE: service };
   const program = await ExampleService.start(client, { command }, variables);
   const { endpoints, metadata } = await vi.waitUntil(async () => {
     const { instances } = await client.discover({ service });
@@ -114,9 +108,7 @@ async function startBackend(tls?: ServerOptions) {
   };
   const server = tls ? createTlsServer(tls, echo) : createServer(echo);
   server.keepAliveTimeout = 0;
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => server.close().closeAllConnections());
-  return { held, port: (server.address() as AddressInfo).port };
+  return { held, port: await listen(server) };
 }
 
 /** Calls the service by its name until the program has ended, and returns the distinct responses. */

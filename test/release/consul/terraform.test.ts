@@ -1,38 +1,25 @@
 // Terraform sends its whole state in one transaction, and splits it only if it can read the 413.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
+import { productDefaults, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollcall-terraform-'));
-let cluster: Cluster;
-let agent: AgentProcess;
-
-beforeAll(async () => {
-  cluster = new Cluster({ directory, members: await planMembers(3, true) });
-  cluster.startAll();
-  await cluster.whole(60_000);
-  agent = new AgentProcess(directory, 'builder', cluster.members);
-  await agent.start();
-});
-
-afterAll(async () => {
-  await agent?.stop();
-  await cluster?.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+const cluster = await startCluster({ size: 3, processes: true, configuration: productDefaults });
+const agent = new AgentProcess(cluster.directory, 'builder', cluster.members);
+cleanUp(() => agent.stop());
+await agent.start();
 
 it.each(['member', 'agent'])(
   'saves a state of 5 MiB twenty times through the %s',
   { timeout: 900_000 },
   async (way) => {
-    const cwd = mkdtempSync(join(directory, `${way}-`));
+    const cwd = new Scratch().path;
     const address = way === 'agent' ? agent.httpAddress : `127.0.0.1:${cluster.members[1]?.web}`;
     const lines = [
       `terraform {\n backend "consul" {\n address = "${address}"\n path = "state/${way}"\n }\n}`,

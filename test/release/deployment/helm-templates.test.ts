@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { must } from '../../../src/base/assert.ts';
 import { type Plan, parsePlan } from '../../../src/cli/cluster/kubernetes/plan.ts';
@@ -33,7 +33,6 @@ const chart = join(root, 'cluster-configs/helm/rollcall');
 const programs = ['helm', 'helm3'];
 const surroundings = { workingDirectory: '/', environment: {}, namespace: '' };
 const scratch = new Scratch();
-afterAll(() => scratch.remove());
 
 const everything = {
   members: 5,

@@ -1,5 +1,5 @@
 // Follows helm.md with real Helm, Kubernetes and cert-manager. Each step continues where the one before has ended.
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { makeImage } from '../../../scripts/release/archives.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
@@ -22,7 +22,6 @@ let writer: Writer;
 beforeAll(async () => {
   if (canRunHelm) await makeRelease(release, [makeImage]);
 }, timeout);
-afterAll(() => release.remove());
 
 let hasFailed = false;
 beforeEach(({ onTestFailed, skip }) => {

@@ -1,6 +1,6 @@
 // Follows the pages that install the files of a release. It makes these files from a copy of the sources, and runs the
 // commands as root in a sandbox.
-import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import { beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { makeArchive, makeDebianPackage, makeImage } from '../../../scripts/release/archives.ts';
 import { must } from '../../../src/base/assert.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
@@ -31,7 +31,6 @@ let sandbox: Sandbox;
 beforeAll(async () => {
   if (isPossible) await makeRelease(release, [makeArchive, makeDebianPackage, makeImage]);
 }, 420_000);
-afterAll(() => release.remove());
 
 beforeEach(async (context) => {
   if (!isPossible) context.skip('needs root on Debian for x64, unshare, ip, and overlayfs');

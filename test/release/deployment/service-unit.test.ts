@@ -1,24 +1,16 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText } from '../../kit/project/project.ts';
 
 it.for(['rollcall.service', 'rollcall-agent.service'])('systemd accepts every line of %s', (unit, context) => {
   if (spawnSync('systemd-analyze', ['--version']).status !== 0) context.skip('needs systemd-analyze, of systemd');
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-unit-'));
-  try {
-    const file = join(directory, unit);
-    const text = readText(`cluster-configs/${unit}`);
-    expect(text).toContain('ExecStart=rollcall ');
-    // It looks whether the program is there.
-    writeFileSync(file, text.replace('ExecStart=rollcall', `ExecStart=${process.execPath}`));
-    const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
-    expect([status, stdout, stderr]).toEqual([0, '', '']);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const text = readText(`cluster-configs/${unit}`);
+  expect(text).toContain('ExecStart=rollcall ');
+  // It looks whether the program is there.
+  const file = new Scratch().write(unit, text.replace('ExecStart=rollcall', `ExecStart=${process.execPath}`));
+  const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
+  expect([status, stdout, stderr]).toEqual([0, '', '']);
 });
 
 it('the unit gives a member more processor time than other services get', () => {

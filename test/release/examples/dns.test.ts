@@ -1,19 +1,16 @@
 // dig and Node's resolver ask a real member, directly and through dnsmasq with the file of examples/mesh/dns.
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { productDefaults, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMember } from '../../kit/cluster/member-plan.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { killOnExit } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
-import { stepMs } from './timeouts.ts';
 
 async function dig(port: number, ...words: readonly string[]): Promise<string> {
   return (await promisify(execFile)('dig', ['@127.0.0.1', '-p', `${port}`, ...words])).stdout;
@@ -31,24 +28,18 @@ async function fill(client: RollcallClient, count: number): Promise<void> {
 
 it('dig, Node and dnsmasq get right answers for 0, 1, 50 and 5,000 instances', async (context) => {
   if (['dig', 'dnsmasq'].some((tool) => spawnSync(tool, ['-v']).status !== 0)) context.skip('needs dig and dnsmasq');
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-dns-'));
-  const [dns = 0, forwarder = 0] = await freePorts(2);
-  const cluster = new Cluster({ directory, members: [{ ...(await planMember('a')), dns }] });
-  const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: stepMs });
-  const file = join(directory, 'dnsmasq.conf');
+  const cluster = await startCluster({ processes: true, configuration: productDefaults });
+  const client = cluster.client();
+  const { dns = 0 } = cluster.member();
+  const [forwarder = 0] = await freePorts(1);
+  const file = cluster.scratch.file('dnsmasq.conf');
   writeFileSync(file, readFileSync(join(root, 'examples/mesh/dns/dnsmasq.conf'), 'utf8').replace('7453', `${dns}`));
   const alone = ['--no-daemon', '--no-resolv', '--bind-interfaces', '--listen-address=127.0.0.1'];
   const dnsmasq = spawn('dnsmasq', [...alone, `--port=${forwarder}`, `--conf-file=${file}`], { stdio: 'ignore' });
   killOnExit(dnsmasq);
-  onTestFinished(async () => {
-    dnsmasq.kill('SIGKILL');
-    client.close();
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-  cluster.startAll();
+  onTestFinished(() => void dnsmasq.kill('SIGKILL'));
   for (const count of [1, 50, 5_000]) await fill(client, count);
-  await until(() => dig(forwarder, 'consul', 'SOA').catch(() => undefined), 'dnsmasq', stepMs);
+  await until(() => dig(forwarder, 'consul', 'SOA').catch(() => undefined), 'dnsmasq');
 
   for (const port of [dns, forwarder]) {
     const count = async (...words: readonly string[]) =>

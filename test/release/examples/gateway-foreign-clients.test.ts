@@ -1,17 +1,16 @@
 // Programs in other languages must not be able to tell the gateway from the service behind it.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, afterEach, expect, it, type TestContext } from 'vitest';
+import { afterEach, expect, it, type TestContext } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 import { ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 
 const programs = join(root, 'test/release/examples/gateway-clients');
-const folder = mkdtempSync(join(tmpdir(), 'rollcall-clients-'));
+const folder = new Scratch().path;
 /** Compiling gRPC for the first time takes two minutes of two cores. */
 const buildMs = 400_000;
 const closing: (() => void)[] = [];
@@ -19,7 +18,6 @@ const closing: (() => void)[] = [];
 afterEach(() => {
   for (const close of closing.splice(0).reverse()) close();
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 /** What the client has seen of the service at this port. */
 async function transcript(service: ChattyService, command: readonly string[], port: number): Promise<string> {

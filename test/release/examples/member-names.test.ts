@@ -2,13 +2,11 @@
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { decode, encode } from 'dns-packet';
 import { expect, it, onTestFinished } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { agentHeaders } from '../../../src/frontends/consul/agent-protocol.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { local, type Member, Members } from '../../kit/scenarios/rig/members.ts';
 import { stepMs } from './timeouts.ts';
@@ -21,7 +19,7 @@ async function startMembers(count: number): Promise<Members> {
     nameServer.send(encode({ ...decode(bytes), type: 'response', flags: nxdomain }), from.port, from.address);
   });
   await once(nameServer.bind(0, '127.0.0.1'), 'listening');
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-names-'));
+  const directory = new Scratch().path;
   const dns = { nameServers: [local(nameServer.address().port)] };
   // The relays stall on a busy machine, which must not cause an election every few seconds.
   const raft = { electionTicksMin: 50, electionTicksMax: 100 };
@@ -29,10 +27,9 @@ async function startMembers(count: number): Promise<Members> {
   onTestFinished(async () => {
     nameServer.close();
     await members.close();
-    rmSync(directory, { recursive: true, force: true });
   });
   await Promise.all(members.all.map((member) => members.start(member)));
-  await members.cluster.leader(stepMs);
+  await members.cluster.ready();
   return members;
 }
 

@@ -1,15 +1,11 @@
 // TLS and the kinds of discovery, with the files of examples/mesh. test/scenarios covers routing and failures.
-import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
-import { createServer, get } from 'node:http';
+import { get } from 'node:http';
 import { get as getSecurely } from 'node:https';
-import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { ServerCredentials } from '@grpc/grpc-js';
-import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { issue, createCa } from '../../../src/server/certificate-authority.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { makeTls } from '../../kit/cluster/tls-files.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { callerNames, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';
 
@@ -19,13 +15,12 @@ beforeEach((context) => {
 });
 
 it('callers use the secrets that a service names, and check its name', async () => {
-  const mesh = new Mesh();
-  const members = await planMembers(1);
-  const { client: files, configurations } = await makeTls(join(mesh.directory, 'tls'), members);
-  const at = (name: string): string => join(mesh.directory, name);
-  copyFileSync(files.ROLLCALL_CA, at('registry-ca.crt'));
-  copyFileSync(files.ROLLCALL_CERTIFICATE, at('registry-client.crt'));
-  copyFileSync(files.ROLLCALL_KEY, at('registry-client.key'));
+  const mesh = await Mesh.start({ tls: true });
+  const { scratch, tls } = mesh.cluster;
+  const at = (name: string): string => scratch.file(name);
+  copyFileSync(tls.ca, at('registry-ca.crt'));
+  copyFileSync(tls.certificate, at('registry-client.crt'));
+  copyFileSync(tls.key, at('registry-client.key'));
   const authority = await createCa('services', Date.now());
   writeFileSync(at('services-ca.crt'), authority.certificate);
   const certify = async (name: string) => {
@@ -40,7 +35,6 @@ it('callers use the secrets that a service names, and check its name', async () 
     return { cert_chain: Buffer.from(made.certificate), private_key: Buffer.from(made.key) };
   };
   const [web] = await Promise.all(['web', 'own', 'public'].map(certify));
-  await mesh.start({ members, configuration: configurations });
   const demanding = ServerCredentials.createSsl(Buffer.from(authority.certificate), web ? [web] : [], true);
   await mesh.register('a', await mesh.backends.start('a', demanding));
   const secure = (name: string) =>
@@ -73,8 +67,7 @@ function separately(text: string, apiType: string): string {
 }
 
 it('Envoy proxies HTTP with each kind of discovery, and avoids a dead instance', async () => {
-  const mesh = new Mesh();
-  await mesh.start({ members: await planMembers(1) });
+  const mesh = await Mesh.start();
   const { callers } = mesh;
   const sidecar = 'envoy-sidecar.yaml';
   const ports = [
@@ -105,11 +98,9 @@ function httpAt(port: number) {
 }
 
 async function registerCart({ client }: Mesh): Promise<void> {
-  const server = createServer((request, response) => response.end(`cart ${request.url}`));
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const port = await serveHttp((request, response) => response.end(`cart ${request.url}`));
   const admin = { ...httpAt(2), name: 'admin', protocol: 'tcp' };
-  const endpoints = [admin, httpAt((server.address() as AddressInfo).port)];
+  const endpoints = [admin, httpAt(port)];
   await client.register({
     instance: { namespace: 'shop', service: 'cart', id: 'a', endpoints },
     lifetime: { persistent: true },

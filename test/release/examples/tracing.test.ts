@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { root } from '../../kit/project/project.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
@@ -32,7 +32,7 @@ it('one trace goes from a caller through the gateway to two services, with a ret
     '      checkout: rollcall.v1.Traffic/Follow',
     '    rollcall-gateway: failed attempt',
   ];
-  await vi.waitFor(() => expect([...new Set(collector.tree(trace))]).toEqual([...new Set(tree)]), 20_000);
+  await expect.poll(() => [...new Set(collector.tree(trace))]).toEqual([...new Set(tree)]);
   const of = (name: string) => collector.spans.find((span) => span.name === name)?.attributes ?? {};
   const failed = String(of('failed attempt')['rollcall.instance.id']);
   expect(of('failed attempt')).toMatchObject({ 'error.type': '503' });

@@ -9,7 +9,6 @@ import { Client, credentials } from '@grpc/grpc-js';
 import { register as registerXds } from '@grpc/grpc-js-xds';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { runCommand } from '../../kit/processes/command.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { stepMs } from './timeouts.ts';
 import { examples, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';
@@ -24,8 +23,7 @@ beforeEach((context) => {
 });
 
 async function startWith(server: Server, protocol: string): Promise<Mesh> {
-  const mesh = new Mesh();
-  await mesh.start({ members: await planMembers(1) });
+  const mesh = await Mesh.start();
   onTestFinished(() => void server.close());
   await once(server.listen({ port: 0, host: '127.0.0.1', backlog: streams }), 'listening');
   const endpoints = [{ name: 'main', protocol, address: '127.0.0.1', port: (server.address() as AddressInfo).port }];
@@ -105,6 +103,6 @@ it('Envoy sends no plaintext to an https endpoint, and status says why', async (
   const port = await mesh.callers.startEnvoy('envoy-sidecar.yaml');
   await mesh.until('a response', async () => (await statusOf(port, get)) !== 0);
   expect(await statusOf(port, get)).toBe(503);
-  const output = await runCommand(['status', '--server', mesh.cluster.clientAddresses.join()], stepMs);
+  const output = await runCommand(['status', '--server', mesh.cluster.servers], stepMs);
   expect(output).toContain('a of default/web: Envoy would call its https endpoint without TLS');
 });

@@ -1,16 +1,14 @@
 // The largest kinds of response, thirty at once through a follower. ROLLCALL_SCALE=0.1 shrinks the data for debugging.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { type ServiceError, status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
+import { productDefaults, startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
 import { kv } from '../../kit/doubles/consul-cluster.ts';
 import { XdsClient } from '../../kit/doubles/xds-client.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 import { GrpcCalls } from '../../kit/processes/grpc-calls.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 
 const { v1 } = rollcall;
 const mib = 1024 * 1024;
@@ -25,8 +23,7 @@ const timeoutMs = 600_000;
 type Outcome = number | 'overloaded';
 
 const calls = new GrpcCalls();
-let directory: string;
-let cluster: Cluster;
+let cluster: TestCluster;
 let follower: { readonly grpc: string; readonly http: string };
 
 function range<T>(length: number, make: (i: number) => T): T[] {
@@ -102,16 +99,14 @@ const kinds: readonly (readonly [name: string, sizeMin: number, request: (i: num
 
 describe.runIf(process.platform === 'linux')('three members stay within 2 GiB and keep their leader', () => {
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-responses-'));
-    cluster = new Cluster({ directory, members: await planMembers(3, true) });
-    cluster.startAll();
+    cluster = await startCluster({ size: 3, processes: true, configuration: productDefaults });
     const { leaderId } = await cluster.whole(60_000);
     const { client, web } = must(
       cluster.members.find(({ id }) => id !== leaderId),
       'a follower',
     );
     follower = { grpc: `127.0.0.1:${client}`, http: `http://127.0.0.1:${web}` };
-    for (let i = 0; i < keys; i++) await vi.waitFor(() => http(`/v1/kv/big/${i}`, 'x'.repeat(mib / 2)), 60_000);
+    for (let i = 0; i < keys; i++) await eventually(() => http(`/v1/kv/big/${i}`, 'x'.repeat(mib / 2)));
     for (let first = 0; first < instances; first += 100) {
       const items = range(100, (i) => ({ instance: instance(first + i) }));
       await grpc('BatchRegister', v1.BatchRegisterRequest.encode({ items, persistent: true }).finish());
@@ -119,11 +114,7 @@ describe.runIf(process.platform === 'linux')('three members stay within 2 GiB an
     await cluster.converged(60_000);
   }, timeoutMs);
 
-  afterAll(async () => {
-    calls.close();
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  afterAll(() => calls.close());
 
   it.each(kinds)('under thirty %s at once', { timeout: timeoutMs }, async (name, sizeMin, request) => {
     const { term } = await cluster.whole(60_000);

@@ -1,14 +1,9 @@
 // 100,000 leases expire within a moment under `fail-open full`. ROLLCALL_SCALE=0.02 shrinks the run for debugging.
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { RollcallClient } from '../../../src/client/client.ts';
+import { createServer } from 'node:net';
+import { expect, it, vi } from 'vitest';
 import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
+import { productDefaults, startCluster } from '../../kit/cluster/test-cluster.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 
 const scale = Number(process.env['ROLLCALL_SCALE'] ?? 1);
 const services = Array.from({ length: Math.ceil(500 * scale) }, (_, i) => `s${i}`);
@@ -19,26 +14,16 @@ const setupMs = 30_000 + 150_000 * scale;
 const polling = { timeout: 600_000, interval: 2_000 };
 
 /** A port that passes TCP checks. */
-async function listen(): Promise<number> {
-  const server = createServer((socket) => socket.on('error', () => undefined).resume());
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return (server.address() as AddressInfo).port;
+function openPort(): Promise<number> {
+  return listen(createServer((socket) => socket.on('error', () => undefined).resume()));
 }
 
 it(`${leases} leases that expire together cause no election`, { timeout: 1_500_000 }, async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-expiry-'));
-  const cluster = new Cluster({ directory, members: await planMembers(3, true) });
-  const client = new RollcallClient({ servers: cluster.clientAddresses, namespace: 'default' });
-  onTestFinished(async () => {
-    client.close();
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  }, 60_000);
-  cluster.startAll();
-  await cluster.whole(60_000);
-  await vi.waitFor(() => client.setPolicy('*', { failOpen: 'full' }), 60_000);
-  const ports = await Promise.all(Array.from({ length: instancesPerService }, listen));
+  const cluster = await startCluster({ size: 3, processes: true, configuration: productDefaults });
+  // With the library's own timeout.
+  const client = cluster.client({ namespace: 'default', callTimeoutMs: undefined });
+  await client.setPolicy('*', { failOpen: 'full' });
+  const ports = await Promise.all(Array.from({ length: instancesPerService }, openPort));
   const endMs = performance.now() + setupMs;
   for (const service of services) {
     const lifetime = { ttlMs: Math.round(endMs - performance.now()) };

@@ -1,28 +1,26 @@
 // A real OpenID Connect provider, three members with TLS, and a proxy that serves their web UI below a path.
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { createServer, type RequestListener, type Server } from 'node:http';
+import type { RequestListener } from 'node:http';
 import { request } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Provider } from 'oidc-provider';
 import type { Page } from 'playwright-core';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { Cluster } from '../../kit/cluster/cluster.ts';
 import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { tlsConfigurationOf } from '../../kit/cluster/tls-files.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
+import { serveHttp } from '../../kit/fixtures/servers.ts';
 
 /** Short, so that tests see several renewals. */
 const idTokenSeconds = 8;
 
-async function listen(listener: RequestListener): Promise<[Server, string]> {
-  const server = createServer(listener);
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return [server, `http://127.0.0.1:${(server.address() as AddressInfo).port}`];
+async function urlOf(listener: RequestListener): Promise<string> {
+  return `http://127.0.0.1:${await serveHttp(listener)}`;
 }
 
 /** As nginx by default, it replaces the Host header and checks no certificate. Each request goes to the next member. */
@@ -48,8 +46,8 @@ export async function startCompany() {
   const groups = new Map<string, string[]>();
   const outage = { isOn: false, onToken: (): void => undefined };
   const running = () => members.filter(({ id }) => cluster.isRunning(id));
-  const [proxy, proxyUrl] = await listen(proxyTo(() => running().map(({ web }) => web)));
-  const [server, issuer] = await listen((incoming, response) => {
+  const proxyUrl = await urlOf(proxyTo(() => running().map(({ web }) => web)));
+  const issuer = await urlOf((incoming, response) => {
     if (incoming.url === '/token') outage.onToken();
     return outage.isOn ? incoming.socket.destroy() : provider(incoming, response);
   });
@@ -91,23 +89,23 @@ export async function startCompany() {
   };
   const folder = new ClusterFolder(scratch.file('cluster'), Date.now());
   await folder.addAuthorities();
-  const configuration = new Map<string, string>();
+  const settings = new Map<string, string>();
   for (const member of members) {
     const rest = `  localPlaintext: false\nauth: ${JSON.stringify(auth)}\naudit: {file: audit-${member.id}.jsonl}\n`;
-    configuration.set(member.id, (await tlsConfigurationOf(folder, member)) + rest);
+    settings.set(member.id, (await tlsConfigurationOf(folder, member)) + rest);
   }
-  const cluster: Cluster = new Cluster({ directory: scratch.path, members, configuration });
+  const cluster: Cluster = new Cluster({
+    directory: scratch.path,
+    members,
+    configuration: (id) => settings.get(id) ?? '',
+  });
+  cleanUp(() => cluster.stop());
   cluster.startAll();
   const at = await folder.addClient('operator', []);
   const place = ['--server', cluster.clientAddresses.join(','), '--ca', join(at, 'ca.crt')];
   const certificate = ['--certificate', join(at, 'client.crt'), '--key', join(at, 'client.key')];
   const operator = (...args: string[]) => cli(...args, ...place, ...certificate, '--timeout', '60s');
-  const stop = async (): Promise<void> => {
-    await cluster.stop();
-    for (const each of [server, proxy]) each.close().closeAllConnections();
-    scratch.remove();
-  };
-  return { callbackPort, certificate, cluster, groups, issuer, operator, outage, place, scratch, stop, ui };
+  return { callbackPort, certificate, cluster, groups, issuer, operator, outage, place, scratch, ui };
 }
 
 /** Fills in the provider's own pages. */

@@ -11,19 +11,16 @@ import { enter, startCompany } from './company.ts';
 
 let company: Awaited<ReturnType<typeof startCompany>>;
 let browser: Browser;
-const eventually = { timeout: 60_000 };
 
 beforeAll(async () => {
   if (!hasBrowser) return;
   [company, browser] = await Promise.all([startCompany(), startBrowser()]);
   const role = ['role', 'set', 'shop', '--allow', 'read,register=default/*', '--for', 'group:Shop Developers'];
-  await until(async () => (await company.operator(...role)).exitCode === 0 || undefined, 'the role', 120_000);
+  await until(async () => (await company.operator(...role)).exitCode === 0, 'the role');
   await company.operator('register', 'checkout', '--id', '1', '--persistent', '--endpoint', 'main=http://127.0.0.1:1');
 });
 
-afterAll(async () => {
-  await Promise.all([browser?.close(), company?.stop()]);
-});
+afterAll(() => browser?.close());
 
 async function newPage(): Promise<Page> {
   const context = await browser.newContext();
@@ -45,7 +42,7 @@ async function signIn(account: string, hash: string = '#/services'): Promise<Pag
   await page.goto(company.ui + hash);
   await act(page, `Sign in at ${new URL(company.issuer).host}`);
   await enter(page, account);
-  await expect.poll(textOf(page), eventually).toContain('checkout');
+  await expect.poll(textOf(page)).toContain('checkout');
   return page;
 }
 
@@ -75,48 +72,48 @@ describe.skipIf(!hasBrowser)('the web UI below the path of a proxy', () => {
     await page.reload();
     const tab = await page.context().newPage();
     await tab.goto(`${company.ui}#/services`);
-    await expect.poll(textOf(tab), eventually).toContain('user:alice@example.com');
+    await expect.poll(textOf(tab)).toContain('user:alice@example.com');
     const first = await storedToken(page);
-    await expect.poll(async () => (await withToken(first, 'services')).text, eventually).toContain('has expired');
+    await expect.poll(async () => (await withToken(first, 'services')).text).toContain('has expired');
     await company.operator('register', 'basket', '--id', '1', '--persistent', '--endpoint', 'main=http://127.0.0.1:2');
-    for (const each of [page, tab]) await expect.poll(textOf(each), eventually).toContain('basket');
+    for (const each of [page, tab]) await expect.poll(textOf(each)).toContain('basket');
 
     const last = await storedToken(page);
     const ended = page.waitForResponse(/end-login/);
     await act(page, 'Sign out');
     expect((await ended).status()).toBe(200);
     expect((await withToken(last, 'services')).exitCode).toBe(4);
-    await expect.poll(textOf(tab), eventually).not.toContain('alice');
+    await expect.poll(textOf(tab)).not.toContain('alice');
   });
 
   it('follows a changed group, and ends with a blocked account', async () => {
     const page = await signIn('bob');
     company.groups.set('bob', ['Sales']);
-    await expect.poll(textOf(page), eventually).toContain('You are user:bob@example.com, with group:Sales');
-    await expect.poll(textOf(page), eventually).not.toContain('checkout');
+    await expect.poll(textOf(page)).toContain('You are user:bob@example.com, with group:Sales');
+    await expect.poll(textOf(page)).not.toContain('checkout');
     company.groups.delete('bob');
-    await expect.poll(textOf(page), eventually).toContain('the provider has refused the login');
+    await expect.poll(textOf(page)).toContain('the provider has refused the login');
   });
 
   it('rejects a response with a wrong state, or one that it did not request', async () => {
     const page = await newPage();
     await page.goto(`${company.ui}?code=1&state=2`);
-    await expect.poll(textOf(page), eventually).toContain('This tab has not begun that login');
+    await expect.poll(textOf(page)).toContain('This tab has not begun that login');
     await act(page, `Sign in at ${new URL(company.issuer).host}`);
     await page.locator('[name=login]').waitFor();
     await page.goto(`${company.ui}?code=1&state=2`);
-    await expect.poll(textOf(page), eventually).toContain('its state differs');
+    await expect.poll(textOf(page)).toContain('its state differs');
   });
 
   it('goes on after an outage of the provider', async () => {
     const page = await signIn('carol');
     company.outage.isOn = true;
     onTestFinished(() => void (company.outage.isOn = false));
-    await expect.poll(textOf(page), eventually).toContain('The login cannot be renewed');
-    await expect.poll(textOf(page), eventually).toContain('Sign in at');
+    await expect.poll(textOf(page)).toContain('The login cannot be renewed');
+    await expect.poll(textOf(page)).toContain('Sign in at');
     company.outage.isOn = false;
-    await expect.poll(textOf(page), eventually).not.toContain('cannot be renewed');
-    await expect.poll(textOf(page), eventually).toContain('checkout');
+    await expect.poll(textOf(page)).not.toContain('cannot be renewed');
+    await expect.poll(textOf(page)).toContain('checkout');
   });
 });
 
@@ -130,7 +127,7 @@ describe.skipIf(!hasBrowser)('the command line', () => {
     await expect.poll(audit).toMatch(/user:dave@example.com.*FinishLogin.*group:Shop Developers/);
     expect((await own('role', 'list')).exitCode).toBe(4);
     company.groups.set('dave', ['platform']);
-    await expect.poll(async () => (await own('role', 'list')).exitCode, eventually).toBe(0);
+    await expect.poll(async () => (await own('role', 'list')).exitCode).toBe(0);
   });
 
   it('keeps a watch beyond its tokens, until the logout', async () => {
@@ -138,7 +135,7 @@ describe.skipIf(!hasBrowser)('the command line', () => {
     const watch = new RollcallProcess(['watch', 'late'], environment);
     onTestFinished(() => watch.kill());
     const first = token();
-    await expect.poll(async () => (await withToken(first, 'services')).text, eventually).toContain('has expired');
+    await expect.poll(async () => (await withToken(first, 'services')).text).toContain('has expired');
     await company.operator(
       'register',
       'late',
@@ -171,7 +168,7 @@ describe.skipIf(!hasBrowser)('the command line', () => {
     await watch.says('before');
     watch.signal('SIGSTOP');
     const last = token();
-    await expect.poll(async () => (await withToken(last, 'services')).text, eventually).toContain('has expired');
+    await expect.poll(async () => (await withToken(last, 'services')).text).toContain('has expired');
     watch.signal('SIGCONT');
     await register('after');
     await watch.says('after');
@@ -180,7 +177,7 @@ describe.skipIf(!hasBrowser)('the command line', () => {
   it('stores a renewal that Ctrl-C interrupts', async () => {
     const { environment, own, token } = await logIn('judy');
     const first = token();
-    await expect.poll(async () => (await withToken(first, 'services')).text, eventually).toContain('has expired');
+    await expect.poll(async () => (await withToken(first, 'services')).text).toContain('has expired');
     const command = new RollcallProcess(['whoami'], environment);
     company.outage.onToken = () => {
       company.outage.onToken = () => undefined;
@@ -196,11 +193,11 @@ describe.skipIf(!hasBrowser)('the command line', () => {
     company.outage.isOn = true;
     onTestFinished(() => void (company.outage.isOn = false));
     await expect
-      .poll(() => own('services'), eventually)
+      .poll(() => own('services'))
       .toEqual({ exitCode: 5, text: expect.stringContaining('cannot be used') as unknown });
     await company.cluster.kill('a', 'SIGTERM');
     company.cluster.start('a');
-    await expect.poll(async () => (await company.operator('status')).exitCode, eventually).toBe(0);
+    await expect.poll(async () => (await company.operator('status')).exitCode).toBe(0);
     expect((await own('whoami', ...company.certificate)).text).toContain('cert:operator');
     company.outage.isOn = false;
     expect((await own('services')).exitCode).toBe(0);

@@ -1,26 +1,26 @@
 // The single executable in place of dist/, with no Node.js in its PATH. It is made with the Node.js of this test.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { type Architecture, canHoldProgram, makeExecutable } from '../../../scripts/release/executable.ts';
+import { productDefaults, startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { killOnExit } from '../../kit/processes/launcher.ts';
-import { makeTls } from '../../kit/cluster/tls-files.ts';
 import { readText, root } from '../../kit/project/project.ts';
-import { soon } from '../../kit/support/remote/places.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 
-let directory: string;
-let file: string;
-let cluster: Cluster;
+const directory = new Scratch().path;
+const file = join(directory, 'rollcall');
+const asShipped = { processes: true, launcher: file, configuration: productDefaults };
+let cluster: TestCluster;
 let env: NodeJS.ProcessEnv;
 
 async function rollcall(...args: readonly string[]): Promise<string> {
@@ -44,22 +44,12 @@ describe('the executable', () => {
   });
   beforeAll(async () => {
     if (!canBeMade) return;
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-file-'));
-    file = join(directory, 'rollcall');
     const node = process.execPath;
     await makeExecutable({ out: file, architecture: process.arch as Architecture, node, maker: node });
-    const members = await planMembers(3, true);
-    const { client, configurations } = await makeTls(join(directory, 'tls'), members);
     mkdirSync(join(directory, 'bin'));
     for (const tool of ['sh', 'sleep']) symlinkSync(`/bin/${tool}`, join(directory, 'bin', tool));
-    cluster = new Cluster({ directory, members, launcher: file, configuration: configurations });
-    env = { ...client, PATH: join(directory, 'bin'), ROLLCALL_SERVER: cluster.clientAddresses.join() };
-    cluster.startAll();
-    await cluster.whole(60_000);
-  }, 240_000);
-  afterAll(async () => {
-    await cluster?.stop();
-    if (canBeMade) rmSync(directory, { recursive: true, force: true });
+    cluster = await startCluster({ ...asShipped, size: 3, tls: true });
+    env = { ...cluster.environment, PATH: join(directory, 'bin') };
   });
 
   it('prints its version and generates certificates', async () => {
@@ -80,10 +70,7 @@ describe('the executable', () => {
       'sleep',
       '60',
     ]);
-    await vi.waitFor(
-      async () => expect(await rollcall('resolve', 'web')).toBe(`${cluster.clientAddresses[0]}\n`),
-      soon,
-    );
+    await eventually(async () => expect(await rollcall('resolve', 'web')).toBe(`${cluster.clientAddresses[0]}\n`));
     run.child.kill();
     await run.ended;
     await expect(rollcall('resolve', 'web')).rejects.toMatchObject({ code: 3 });
@@ -101,11 +88,7 @@ describe('the executable', () => {
   });
 
   it('loads a large state in two threads after a kill', async () => {
-    const own = mkdtempSync(join(directory, 'large-'));
-    const alone = new Cluster({ directory: own, members: await planMembers(1), launcher: file });
-    onTestFinished(() => alone.stop());
-    alone.startAll();
-    await alone.whole(60_000);
+    const alone = await startCluster(asShipped);
     await fillLarge(alone, 300);
     // A stop flushes. A kill may leave everything to the log.
     for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
@@ -118,7 +101,7 @@ describe('the executable', () => {
   });
 
   it('serves the web UI, the HTTP API and reflection', async () => {
-    const web = `http://127.0.0.1:${cluster.members[1]?.web}`;
+    const web = cluster.webOf('b');
     expect(await (await fetch(`${web}/ui/`)).text()).toBe(readFileSync(join(root, 'dist/ui/index.html'), 'utf8'));
     expect(await (await fetch(`${web}/api/v1/cluster/status`)).json()).toMatchObject({ memberId: 'b' });
     const channel = new Client(cluster.clientAddresses[1] ?? '', credentials.createInsecure());
@@ -150,11 +133,11 @@ describe('the executable', () => {
       JSON.stringify({ ...own, registry: { servers: cluster.clientAddresses } }),
     );
     const gateway = start(['gateway', '--config', 'g.yaml']);
-    await vi.waitFor(() => expect(gateway.output).toContain('serves'), soon);
+    await eventually(() => expect(gateway.output).toContain('serves'));
     const json = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
     const response = await fetch(`http://127.0.0.1:${port}/health/grpc.health.v1.Health/Check`, json);
     expect(await response.json()).toEqual({ status: 'SERVING' });
-    await vi.waitFor(() => expect(collector.spans).toMatchObject([{ name: 'POST /health/*' }]), soon);
+    await eventually(() => expect(collector.spans).toMatchObject([{ name: 'POST /health/*' }]));
   });
 
   it('runs an agent that reads HCL', async () => {
@@ -162,12 +145,12 @@ describe('the executable', () => {
     const [port] = await freePorts(1);
     const listeners = ['--members', `127.0.0.1:${port}`, '--http', '127.0.0.1:0', '--dns', 'off'];
     const agent = start(['agent', '--config-dir', '.', '--data-dir', 'agent', ...listeners]);
-    await vi.waitFor(() => expect(agent.output).toContain('"node":"from-hcl"'), soon);
+    await eventually(() => expect(agent.output).toContain('"node":"from-hcl"'));
   });
 
   it('loads LevelDB from another folder if it cannot use the temporary one', async () => {
     const member = start(['dev', '--port', '0', '--data', 'data'], { TMPDIR: join(directory, 'missing') });
-    await vi.waitFor(() => expect(member.output).toContain('Press Ctrl-C'), soon);
+    await eventually(() => expect(member.output).toContain('Press Ctrl-C'));
     expect(readdirSync(directory).filter((name) => name.endsWith('.node'))).toEqual([]);
   });
 });

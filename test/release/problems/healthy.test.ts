@@ -3,13 +3,9 @@ import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { range, Tasks } from '../../../scripts/bench/fleet/tasks.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { RollcallClient } from '../../../src/client/client.ts';
-import { Cluster } from '../../kit/cluster/cluster.ts';
-import { planMembers } from '../../kit/cluster/member-plan.ts';
-import { slowElections } from '../../kit/cluster/test-cluster.ts';
+import type { RollcallClient } from '../../../src/client/client.ts';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { sleep } from '../../kit/fixtures/waiting.ts';
-import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { cli } from '../../kit/fixtures/run-cli.ts';
 
 const services = ['web', 'cart', 'pay'];
 const random = new SeededRandom(1);
@@ -38,31 +34,23 @@ async function startInstance(client: RollcallClient, service: string, slot: numb
 it('half an hour of deployments, canaries, drains and new leaders raises no problem', {
   timeout: 3_600_000,
 }, async () => {
-  const [scratch, tasks] = [new Scratch(), new Tasks()];
-  const cluster = new Cluster({
-    directory: scratch.path,
-    members: await planMembers(3),
-    configuration: slowElections,
-  });
-  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  const cluster = await startCluster({ size: 3, processes: true, configuration: 'auth: { administrators: [] }' });
+  // With the library's own timeout.
+  const client = cluster.client({ callTimeoutMs: undefined });
+  const tasks = new Tasks();
   const running = new Map<string, () => Promise<void>>();
   onTestFinished(async () => {
     await tasks.stop();
     await Promise.all(Array.from(running.values(), (retire) => retire()));
-    client.close();
-    await cluster.stop();
-    scratch.remove();
   });
   const run = async (line: string, thenSeconds: number) => {
-    expect(await cli('--server', cluster.clientAddresses.join(), ...line.split(' '))).toMatchObject({ exitCode: 0 });
+    await cluster.must(line);
     await sleep(thenSeconds * 1_000);
   };
   const deploy = async (service: string, slot: number, version: string) => {
     await running.get(service + slot)?.();
     running.set(service + slot, await startInstance(client, service, slot, version));
   };
-  cluster.startAll();
-  await cluster.whole(120_000);
   for (const service of services) {
     for (const slot of range(3)) await deploy(service, slot, 'v1');
     tasks.every(8, async () => (await client.fetch(service, '/')).text());
@@ -83,7 +71,7 @@ it('half an hour of deployments, canaries, drains and new leaders raises no prob
     for (const id of 'abc') {
       await cluster.kill(id, 'SIGTERM');
       cluster.start(id);
-      await cluster.whole(120_000);
+      await cluster.whole();
       await sleep(10_000);
     }
   }

@@ -22,10 +22,7 @@ let browser: Browser;
 beforeAll(async () => {
   [launcher, browser] = await Promise.all([buildFaultyMember(scratch.path, '1.0.0'), startBrowser()]);
 });
-afterAll(async () => {
-  await browser.close();
-  scratch.remove();
-});
+afterAll(() => browser.close());
 
 const textAt = async (url: string) => (await fetch(`http://${url}`)).text();
 const output = async (stage: Stage, line: string) =>

@@ -9,7 +9,7 @@ import { Tasks } from '../../../scripts/bench/fleet/tasks.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { ProblemKind } from '../../../src/domain/problems/kinds.ts';
 import { Cluster } from '../../kit/cluster/cluster.ts';
-import { type MemberPlan } from '../../kit/cluster/member-plan.ts';
+import type { MemberPlan } from '../../kit/cluster/member-plan.ts';
 import { sleep } from '../../kit/fixtures/waiting.ts';
 import { root } from '../../kit/project/project.ts';
 import type { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';

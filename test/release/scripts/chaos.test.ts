@@ -1,8 +1,8 @@
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
 const canMount = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', tmpdir()]).status === 0;
@@ -10,7 +10,7 @@ const canMount = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', 
 const runMsMax = 280_000;
 
 function runChaos(): SpawnSyncReturns<string> {
-  const report = mkdtempSync(join(tmpdir(), 'rollcall-chaos-report-'));
+  const report = new Scratch().path;
   const script = [
     '-Urm',
     process.execPath,
@@ -22,11 +22,7 @@ function runChaos(): SpawnSyncReturns<string> {
   ];
   const faults = ['--faults', 'disks-full,failing-disk', '--members', '3', '--runs', '1', '--per-run', '2'];
   const load = ['--rate', '100', '--report', report];
-  try {
-    return spawnSync('unshare', [...script, ...faults, ...load], { cwd: root, encoding: 'utf8', timeout: runMsMax });
-  } finally {
-    rmSync(report, { recursive: true, force: true });
-  }
+  return spawnSync('unshare', [...script, ...faults, ...load], { cwd: root, encoding: 'utf8', timeout: runMsMax });
 }
 
 // docs/architecture/chaos.md has the command for more of it.

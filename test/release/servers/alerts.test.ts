@@ -1,11 +1,9 @@
 // The rules of cluster-configs/alerts.yaml fire when they should, and stay silent while a cluster is well. Prometheus
 // takes each query of the dashboard.
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText } from '../../kit/project/project.ts';
 
 interface Rules {
@@ -226,14 +224,10 @@ it('promtool accepts the rules, and exactly the expected alerts fire', (context)
 
 /** What promtool says in a folder with these files, and its exit code. */
 function promtool(args: readonly string[], files: Readonly<Record<string, string>>): [string, number | null] {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-alerts-'));
-  try {
-    for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
-    const { stdout, stderr, status } = spawnSync('promtool', args, { cwd: directory, encoding: 'utf8' });
-    return [stdout + stderr, status];
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const scratch = new Scratch();
+  for (const [name, content] of Object.entries(files)) scratch.write(name, content);
+  const { stdout, stderr, status } = spawnSync('promtool', args, { cwd: scratch.path, encoding: 'utf8' });
+  return [stdout + stderr, status];
 }
 
 it('the manual gives a meaning and a remedy for exactly the defined alerts', () => {

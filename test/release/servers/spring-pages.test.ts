@@ -38,7 +38,6 @@ async function build(command: string, cwd: string, context: TestContext): Promis
 
 async function startMember() {
   const { process: dev, address } = await startDev();
-  onTestFinished(() => dev.kill());
   const { web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { web: string };
   const rollcall = async (...args: readonly string[]): Promise<string> => {
     const command = new RollcallProcess([...args, '--server', address]);
@@ -60,7 +59,6 @@ async function startMember() {
 
 it('the Consul recipe of docs/guides/spring-boot.md works as written', async (context) => {
   const scratch = new Scratch();
-  onTestFinished(() => scratch.remove());
   const [first, second] = await freePorts(2);
   const [, recipe = ''] = readText('docs/guides/spring-boot.md').split('## Keep Spring Cloud Consul');
   const page = recipe.replace(/\b808[12]\b/g, (port) => `${port === '8081' ? first : second}`);

@@ -1,9 +1,8 @@
 // Sources and targets on real servers that start within seconds.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
@@ -13,20 +12,19 @@ import { EtcdSource } from '../../../src/sync/registries/etcd-source.ts';
 import { ZooKeeperSource } from '../../../src/sync/registries/zookeeper-source.ts';
 import { ZooKeeperTarget } from '../../../src/sync/registries/zookeeper-target.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { killOnExit } from '../../kit/processes/launcher.ts';
 import { copyIn } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile } from '../../kit/support/sync/helpers.ts';
 
 /** Resolves when the port accepts connections. */
 async function start(program: string, port: number, argsIn: (directory: string) => string[]): Promise<ChildProcess> {
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
-  const server = spawn(program, argsIn(directory), { stdio: 'ignore' });
+  const server = spawn(program, argsIn(new Scratch().path), { stdio: 'ignore' });
   const ended = once(server, 'exit');
   killOnExit(server);
   onTestFinished(async () => {
     server.kill('SIGKILL');
     await ended;
-    rmSync(directory, { recursive: true });
   });
   const accepts = async (): Promise<boolean> => {
     const socket = connect(port, '127.0.0.1');

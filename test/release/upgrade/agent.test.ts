@@ -1,8 +1,8 @@
 // Runs the agent and the members of a release and of this build in each combination, on the same data directories.
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { AgentProcess } from '../../kit/processes/agent-process.ts';
 import { Cluster } from '../../kit/cluster/cluster.ts';
 import { planMembers } from '../../kit/cluster/member-plan.ts';
@@ -26,7 +26,7 @@ it.each(cases)(
   'a node of $name survives an upgrade of the $first first',
   { timeout: 10 * waitMs },
   async ({ first, folder }) => {
-    const directory = mkdtempSync(join(tmpdir(), 'rollcall-upgrade-'));
+    const directory = new Scratch().path;
     const former = join(folder, 'dist/cli/launcher.cjs');
     const members = await planMembers(1, true);
     let memberProgram = former;
@@ -35,7 +35,6 @@ it.each(cases)(
     onTestFinished(async () => {
       await agent.stop('SIGKILL');
       await cluster.stop();
-      rmSync(directory, { recursive: true, force: true });
     });
     cluster.startAll();
     await cluster.whole(waitMs);

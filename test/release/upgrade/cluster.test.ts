@@ -1,11 +1,11 @@
 // Upgrades the members of each release to this build, one by one, while the release's own client uses them.
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { featureLevels, supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { Cluster } from '../../kit/cluster/cluster.ts';
 import { planMembers } from '../../kit/cluster/member-plan.ts';
@@ -30,7 +30,7 @@ function instanceOf(service: string, n: number) {
 /** Three members that begin with a release, and that release's library and command line. */
 async function start(release: Release) {
   const { folder } = release;
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-upgrade-'));
+  const directory = new Scratch().path;
   const former = join(folder, 'dist/cli/launcher.cjs');
   const launchers = new Map<string, string>();
   const members = await planMembers(3, hasConsul(release));
@@ -52,7 +52,6 @@ async function start(release: Release) {
   onTestFinished(async () => {
     client.close();
     await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
   const flags = ['--server', cluster.clientAddresses.join(','), '--timeout', '2m', '--output', 'json'];
   const command = (line: string): Promise<string> => runCommand([...flags, ...line.split(' ')], waitMs, former);
@@ -195,7 +194,7 @@ it.each(releases)(
     expect(session.sessionId).toBe(sessionId);
     await client.revokeLease({ leaseId });
     expect((await client.discover({ service: 'bulk' })).instances).toEqual([]);
-    const logs = cluster.members.flatMap(({ id }) => readFileSync(cluster.logFileOf(id), 'utf8').split('\n'));
+    const logs = cluster.members.flatMap(({ id }) => cluster.logOf(id).split('\n'));
     expect(logs.join()).toContain('"event":"');
     expect(logs.filter((line) => repairs.test(line))).toEqual([]);
   },

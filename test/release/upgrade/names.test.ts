@@ -1,13 +1,13 @@
 // Pins the public names of the four libraries. `REWRITE=1` records new names, but never accepts a removal.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { publicModules } from '../../../scripts/build/public-modules.ts';
 import { membersOf } from '../../../scripts/generate/docs-api/public-members.ts';
 import { type Declaration, SourceModule } from '../../../scripts/generate/docs-api/source-module.ts';
+import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 import { releases } from './releases.ts';
 
@@ -97,8 +97,7 @@ it('Python', () => {
 });
 
 it('Java and its starter', { timeout }, () => {
-  const out = mkdtempSync(join(tmpdir(), 'rollcall-names-'));
-  onTestFinished(() => rmSync(out, { recursive: true, force: true }));
+  const out = new Scratch().path;
   run('make', '--silent', '-C', 'clients/java', 'package', `OUT=${out}`, 'MVN_FLAGS=--offline');
   const classes = ['client', 'spring-boot-starter'].flatMap((module) => {
     const folder = join(root, 'clients/java', module, 'target/classes');

@@ -1,42 +1,30 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { RollcallClient } from '../../../../src/client/client.ts';
-import type { ClientOptions } from '../../../../src/client/client-options.ts';
-import { Cluster } from '../../../kit/cluster/cluster.ts';
-import { type MemberPlan } from '../../../kit/cluster/member-plan.ts';
+import type { RollcallClient } from '../../../../src/client/client.ts';
+import { productDefaults, startCluster, type TestCluster } from '../../../kit/cluster/test-cluster.ts';
 import { until } from '../../../kit/fixtures/waiting.ts';
 import { stepMs } from '../timeouts.ts';
 import { Backends } from './backends.ts';
 import { callerNames, Callers } from './callers.ts';
 
-export interface MeshSettings {
-  readonly members: readonly MemberPlan[];
-  readonly configuration?: ReadonlyMap<string, string>;
-  readonly tls?: ClientOptions['tls'];
-}
-
 /** Real members, the examples as callers, and servers for them to call. All of it ends with the test. */
 export class Mesh {
   readonly backends = new Backends();
-  readonly directory = mkdtempSync(join(tmpdir(), 'rollcall-mesh-'));
-  cluster!: Cluster;
-  client!: RollcallClient;
-  callers!: Callers;
+  readonly cluster: TestCluster;
+  readonly client: RollcallClient;
+  readonly callers: Callers;
 
-  async start({ tls, ...settings }: MeshSettings): Promise<void> {
-    this.cluster = new Cluster({ directory: this.directory, ...settings });
-    this.client = new RollcallClient({ servers: this.cluster.clientAddresses, tls, callTimeoutMs: stepMs });
-    this.callers = new Callers(this.directory, settings.members[0]?.client ?? 0);
-    onTestFinished(async () => {
+  static async start(options: { readonly tls?: boolean } = {}): Promise<Mesh> {
+    return new Mesh(await startCluster({ ...options, processes: true, configuration: productDefaults }));
+  }
+
+  private constructor(cluster: TestCluster) {
+    this.cluster = cluster;
+    this.client = cluster.client({ tls: undefined });
+    this.callers = new Callers(cluster.directory, cluster.member().client);
+    onTestFinished(() => {
       this.callers.stop();
       this.backends.stop();
-      this.client.close();
-      await this.cluster.stop();
-      rmSync(this.directory, { recursive: true, force: true });
     });
-    this.cluster.startAll();
   }
 
   async register(id: string, port: number): Promise<number> {
@@ -77,7 +65,7 @@ export class Mesh {
 
   async until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
     try {
-      await until(async () => ((await isDone()) ? true : undefined), what, 2 * stepMs);
+      await until(isDone, what, 2 * stepMs);
     } catch (error) {
       const calls = callerNames.map((name) => `${name}: ${this.backends.callsOf(name).slice(-40).join('')}`);
       const failures = JSON.stringify([...this.callers.failures]);
@@ -88,9 +76,7 @@ export class Mesh {
 
   /** The calls that have failed, and the resources that a caller has rejected. */
   flaws(): string[] {
-    const lines = this.cluster.members.flatMap(({ id }) =>
-      readFileSync(this.cluster.logFileOf(id), 'utf8').split('\n'),
-    );
+    const lines = this.cluster.members.flatMap(({ id }) => this.cluster.logOf(id).split('\n'));
     return [...[...this.callers.failures].map(String), ...lines.filter((line) => line.includes('has rejected'))];
   }
 }

@@ -1,7 +1,7 @@
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
 import { mutantNames, mutantText, applyMutant } from '../../../kit/simulator/explore/mutant-hunt.ts';
 
 // Detecting them takes minutes (`scripts/test/explore.ts --mutants all`). These tests check only that they apply.
@@ -9,14 +9,10 @@ describe('mutants of the Raft core', () => {
   let directory = '';
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), 'rollcall-plant-'));
+    directory = new Scratch().path;
     cpSync(join(import.meta.dirname, '../../../../src/core/raft'), join(directory, 'src/core/raft'), {
       recursive: true,
     });
-  });
-
-  afterEach(() => {
-    rmSync(directory, { recursive: true, force: true });
   });
 
   it('number at least ten', () => {

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { Scratch } from '../../../kit/fixtures/scratch.ts';
+import { eventually, sleep } from '../../../kit/fixtures/waiting.ts';
 import type { SeedReport, SeedRun } from '../../../kit/simulator/run/run-seed.ts';
 import { SeedPool, reportCpuTime } from '../../../kit/simulator/run/seed-pool.ts';
 
@@ -24,17 +23,8 @@ const worker = `
   process.send({ kind: 'ready' });
 `;
 
-let directory = '';
-
-beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'rollcall-seed-pool-'));
-});
-
-afterEach(() => rmSync(directory, { recursive: true }));
-
 function poolOf(seeds: readonly number[], text: string, onReport: (report: SeedReport) => void = () => undefined) {
-  const script = join(directory, 'worker.mjs');
-  writeFileSync(script, text);
+  const script = new Scratch().write('worker.mjs', text);
   const left = seeds.map((seed): SeedRun => ({ seed, profile: 'mixed' }));
   const reports: SeedReport[] = [];
   const pool = new SeedPool({
@@ -79,12 +69,12 @@ describe('the pool of workers', () => {
   it('gets CPU reports from a busy worker, but not from an idle one', async () => {
     const told: number[] = [];
     const stop = reportCpuTime((cpuMs) => told.push(cpuMs), 50);
-    await vi.waitFor(() => {
+    await eventually(() => {
       for (const endMs = performance.now() + 10; performance.now() < endMs; );
       expect(told.length).toBeGreaterThan(1);
-    }, 10_000);
+    });
     const { length } = told;
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    await sleep(500);
     stop();
     expect(told.length).toBeLessThan(length + 5);
     expect(told).toEqual(told.toSorted((one, other) => one - other));
