@@ -71,7 +71,7 @@ async function main(): Promise<void> {
   try {
     await once(instances, 'listening');
     cluster.startAll();
-    await cluster.leader(startMsMax);
+    await cluster.ready(startMsMax);
     say(`without instances: ${await measure(cluster, client, seconds)}`);
     await register(client, count, kind, (instances.address() as AddressInfo).port);
     // Wait out the initial burst of checks.

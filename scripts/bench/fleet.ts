@@ -66,7 +66,7 @@ async function measure(size: number, launcher: string): Promise<unknown> {
     launcher,
   });
   const findLeader = async (): Promise<(typeof members)[number]> => {
-    const { leaderId } = await cluster.whole(120_000);
+    const { leaderId } = await cluster.ready(120_000);
     return must(
       members.find(({ id }) => id === leaderId),
       'the leader',

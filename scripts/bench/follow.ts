@@ -70,7 +70,7 @@ async function measure(method: Method, pid: number): Promise<number> {
 
 try {
   cluster.startAll();
-  const pid = cluster.pidOf((await cluster.whole(60_000)).leaderId) ?? 0;
+  const pid = cluster.pidOf((await cluster.ready(60_000)).leaderId) ?? 0;
   for (let i = 0; i < instances; i++) await change();
   for (let round = 1; round <= rounds; round++) {
     const [watch, follow] = [await measure('Watch', pid), await measure('Follow', pid)];

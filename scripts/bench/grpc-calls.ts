@@ -67,7 +67,7 @@ class Bench {
 
   async start(servers: number, callers: number): Promise<void> {
     this.#cluster.startAll();
-    await this.#cluster.leader(startMsMax);
+    await this.#cluster.ready(startMsMax);
     const members = this.#cluster.clientAddresses.join();
     const starting = serverProcesses.map((name) => started('greeters.ts', members, name, `${servers}`));
     this.#servers.push(...(await Promise.all(starting)));

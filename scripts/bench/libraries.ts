@@ -82,7 +82,7 @@ async function main(): Promise<void> {
   const backend = createServer((_request, response) => response.end('ok'));
   try {
     cluster.startAll();
-    await cluster.leader(60_000);
+    await cluster.ready(60_000);
     const servers = cluster.clientAddresses.join();
     const url = await register(backend, servers);
     process.stdout.write('| language | library | fixed address | median ratio |\n|---|---|---|---|\n');

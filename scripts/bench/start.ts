@@ -100,7 +100,7 @@ async function measureIdle(builds: readonly Build[], afterSeconds: number): Prom
       const cluster = new Cluster({ directory: join(directory, build.name), members, launcher: build.launcher });
       clusters.push(cluster);
       cluster.startAll();
-      await cluster.leader(startMsMax);
+      await cluster.ready(startMsMax);
     }
     await pause(afterSeconds * 1_000);
     const pidsOf = (cluster: Cluster | undefined): number[] =>

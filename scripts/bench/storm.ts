@@ -41,7 +41,7 @@ const cpuMs = (): number => members.reduce((sum, { id }) => sum + usageOf(cluste
 
 async function start(): Promise<void> {
   cluster.startAll();
-  await cluster.whole(startMsMax);
+  await cluster.ready(startMsMax);
 }
 
 try {

@@ -8,7 +8,6 @@ import { RollcallClient } from '../../src/client/client.ts';
 import { directions, statusIn, syncNamespace } from '../../src/domain/sync-status.ts';
 import { Cluster } from '../../test/kit/cluster/cluster.ts';
 import { planMembers } from '../../test/kit/cluster/member-plan.ts';
-import { until } from '../../test/kit/fixtures/waiting.ts';
 import { killOnExit, launcher } from '../../test/kit/processes/launcher.ts';
 import { readOptions, integerOption } from '../command-line.ts';
 import { startConsul } from './consul/servers.ts';
@@ -75,7 +74,10 @@ async function measure(sides: Sides, direction: 'import' | 'export', services: n
   );
   const seconds = async (what: string, isDone: () => Promise<boolean>): Promise<string> => {
     const beganMs = performance.now();
-    await until(async () => (await isDone()) || undefined, what, copyMsMax);
+    // The growing pauses of `until` would add to the measured time.
+    for (; !(await isDone()); await pause(20)) {
+      if (performance.now() - beganMs > copyMsMax) throw new Error(`waited ${copyMsMax} ms in vain for ${what}`);
+    }
     return `${((performance.now() - beganMs) / 1_000).toFixed(1)} s`;
   };
   const sync = spawn(process.execPath, [launcher, '--server', servers, 'sync', '--config', file], { stdio: 'ignore' });
@@ -110,7 +112,7 @@ async function main(program: string): Promise<void> {
   const client = new RollcallClient({ servers: cluster.clientAddresses });
   try {
     cluster.startAll();
-    await cluster.whole(60_000);
+    await cluster.ready(60_000);
     const sides = { client, directory, servers: cluster.clientAddresses.join(), url: consul.urls[0] ?? '' };
     process.stdout.write(
       '| | first copy | five single changes | memory | while nothing changes |\n|---|---|---|---|---|\n',

@@ -63,7 +63,7 @@ const median = (all: readonly number[]): number => all.toSorted((a, b) => a - b)
 
 try {
   cluster.startAll();
-  const { leaderId } = await cluster.whole(60_000);
+  const { leaderId } = await cluster.ready(60_000);
   const address = `127.0.0.1:${cluster.members.find(({ id }) => id === leaderId)?.client}`;
   const client = new RollcallClient({ servers: [address] });
   const memory = (): number => usageOf(cluster.pidOf(leaderId) ?? 0).rssMib;

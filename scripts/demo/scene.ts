@@ -39,11 +39,6 @@ export function killedOf({ killed }: Scene): KilledLeader {
   return killed;
 }
 
-/** `waitFor` with a synchronous condition. */
-export function waitUntil(what: string, holds: () => boolean): Promise<true> {
-  return until(() => Promise.resolve(holds() ? true : undefined), what, stepTimeoutMs);
-}
-
 /** Returns a member's status as soon as it responds. */
 export function statusOf({ stage }: Scene, id: string): Promise<Status> {
   return until(() => stage.cluster.statusOf(id), `member ${id} to answer`, stepTimeoutMs);

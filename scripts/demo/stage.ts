@@ -1,5 +1,5 @@
 import { Cluster } from '../../test/kit/cluster/cluster.ts';
-import { type MemberPlan } from '../../test/kit/cluster/member-plan.ts';
+import type { MemberPlan } from '../../test/kit/cluster/member-plan.ts';
 import { FleetProcess } from './fleet-process.ts';
 import type { Home } from './home.ts';
 import { isAlive, type RunProcess, removeRunRecord, survivors, writeRunRecord } from './run-record.ts';

@@ -5,7 +5,7 @@ import { checkHealth } from './health-call.ts';
 import { stepTimeoutMs } from './machine.ts';
 import { type ProbeWrite, WriteProbe } from './write-probe.ts';
 import { until } from '../../test/kit/fixtures/waiting.ts';
-import { assertNoFailure, discoverExactly, killedOf, type Scene, statusOf, waitUntil, watchOf } from './scene.ts';
+import { assertNoFailure, discoverExactly, killedOf, type Scene, statusOf, watchOf } from './scene.ts';
 import { duration } from './screen.ts';
 import { ShownWatch } from './shown-watch.ts';
 
@@ -57,7 +57,7 @@ async function startFleet(scene: Scene): Promise<string> {
   const { screen, stage, client } = scene;
   const watch = new ShownWatch(client, screen, stepTimeoutMs);
   scene.watch = watch;
-  await waitUntil('the first batch of the watch', () => watch.begun);
+  await until(() => watch.begun, 'the first batch of the watch', stepTimeoutMs);
   const startMs = performance.now();
   const servers = stage.cluster.clientAddresses;
   const names = fleetPlan.flatMap(([service, count]) =>
@@ -65,7 +65,7 @@ async function startFleet(scene: Scene): Promise<string> {
   );
   const fleet = names.map(([service, id]) => stage.startService(service, id, servers));
   await Promise.all(fleet.map((service) => registered(scene, service)));
-  await waitUntil('the watch to see the whole fleet', () => fleet.every((each) => isSeen(watch, each)));
+  await until(() => fleet.every((each) => isSeen(watch, each)), 'the watch to see the whole fleet', stepTimeoutMs);
   const slowest = Math.max(...fleet.map(({ registerMs }) => registerMs));
   const tookMs = performance.now() - startMs;
   return `${fleet.length} processes in ${duration(tookMs)}, slowest registration ${duration(slowest)}`;
@@ -106,7 +106,7 @@ async function killService(scene: Scene): Promise<string> {
   await stage.killService(condemned);
   const removal = () =>
     watch.removals.find(({ name, incarnation }) => name === victim && incarnation >= condemned.incarnation);
-  await waitUntil(`the watch to see ${victim} leave`, () => removal() !== undefined);
+  await until(() => removal() !== undefined, `the watch to see ${victim} leave`, stepTimeoutMs);
   const seen = removal();
   if (seen?.cause !== 'lease-expired') throw new Error(`${victim} was removed by ${seen?.cause ?? ''}, not by expiry`);
   const afterKillMs = Math.max(0, seen.atMs - killedAtMs);
@@ -125,7 +125,7 @@ async function killLeader(scene: Scene): Promise<string> {
   try {
     const pulse = new WriteProbe(writer);
     screen.line('writer', `registers over and over through ${survivors.join(' and ')}`);
-    await waitUntil(`${beatsBefore} registrations`, () => pulse.sentAfter(0).length >= beatsBefore);
+    await until(() => pulse.sentAfter(0).length >= beatsBefore, `${beatsBefore} registrations`, stepTimeoutMs);
     const status = await statusOf(scene, leader);
     const fleet = new Map(stage.fleet.map((each) => [each, each.incarnation]));
     screen.alarm(
@@ -167,10 +167,14 @@ async function leasesSurvive(scene: Scene): Promise<string> {
   const { fleet, atMs } = killedOf(scene);
   // Require a renewal more than one TTL after the kill, when renewals by the old leader have run out.
   const isRenewed = (service: FleetProcess): boolean => service.renewedAtMs > atMs + ttlMs;
-  await waitUntil('a renewal of each lease by the new leader', () => {
-    for (const service of fleet.keys()) assertNoFailure(service);
-    return [...fleet.keys()].every(isRenewed);
-  });
+  await until(
+    () => {
+      for (const service of fleet.keys()) assertNoFailure(service);
+      return [...fleet.keys()].every(isRenewed);
+    },
+    'a renewal of each lease by the new leader',
+    stepTimeoutMs,
+  );
   for (const [service] of fleetPlan) await discoverExactly(scene, service);
   const afterMs = performance.now() - atMs;
   screen.line(
@@ -202,11 +206,15 @@ async function memberReturns(scene: Scene): Promise<string> {
     );
   }
   await asksOnly(scene, id);
-  const held = await until(async () => {
-    const { services } = await client.listServices({});
-    const count = services.reduce((sum, { instances }) => sum + instances, 0);
-    return watch.instances.size === count ? count : undefined;
-  }, 'the watch to hold the instances of the registry', stepTimeoutMs);
+  const held = await until(
+    async () => {
+      const { services } = await client.listServices({});
+      const count = services.reduce((sum, { instances }) => sum + instances, 0);
+      return watch.instances.size === count ? count : undefined;
+    },
+    'the watch to hold the instances of the registry',
+    stepTimeoutMs,
+  );
   screen.line(
     'watch',
     `holds the same ${held} instances after ${watch.events} events, ${watch.interruptions} broken streams`,
@@ -236,10 +244,14 @@ async function asksOnly(scene: Scene, id: string): Promise<void> {
 
 /** Waits for a fleet process to register, and prints the result. */
 async function registered({ screen }: Scene, service: FleetProcess): Promise<void> {
-  await waitUntil(`${service.name} to be registered`, () => {
-    assertNoFailure(service);
-    return service.incarnation > 0;
-  });
+  await until(
+    () => {
+      assertNoFailure(service);
+      return service.incarnation > 0;
+    },
+    `${service.name} to be registered`,
+    stepTimeoutMs,
+  );
   const { id, pid, address, member, registerMs } = service;
   screen.line(id, `pid ${pid ?? ''}  serves ${address}  registered through ${member} in ${duration(registerMs)}`);
 }

@@ -1,4 +1,5 @@
 import type { RollcallClient } from '../../src/client/client.ts';
+import { sleep } from '../../test/kit/fixtures/waiting.ts';
 
 /** One acknowledged registration. */
 export interface ProbeWrite {
@@ -59,7 +60,7 @@ export class WriteProbe {
       const instance = { namespace: 'show', service: 'pulse', id: 'pulse-1', endpoints };
       const { header } = await this.#client.register({ instance, lifetime: { leaseId } });
       this.beats.push({ sentAtMs, acknowledgedAtMs: performance.now(), member: header.member });
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      await sleep(pauseMs);
     }
     await this.#client.revokeLease({ leaseId });
   }

@@ -75,7 +75,7 @@ async function main(): Promise<number> {
   onInterruption(() => run?.stop());
   try {
     cluster.startAll();
-    await cluster.leader(30_000);
+    await cluster.ready(30_000);
     run = new FuzzRun({
       targets: members,
       corpus,
@@ -95,12 +95,7 @@ async function main(): Promise<number> {
   }
 }
 
-async function fuzz(
-  cluster: Cluster,
-  run: FuzzRun,
-  breaches: string[],
-  say: (line: string) => void,
-): Promise<void> {
+async function fuzz(cluster: Cluster, run: FuzzRun, breaches: string[], say: (line: string) => void): Promise<void> {
   const onBreach = (text: string): void => {
     breaches.push(text);
     say(`BREACH: ${text}`);

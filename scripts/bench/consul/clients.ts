@@ -1,14 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Pool } from 'undici';
 import { quantile } from '../cluster/member-figures.ts';
-
-const patienceMs = 60_000;
-
-async function until(isDone: () => boolean, what: string): Promise<void> {
-  for (const endMs = performance.now() + patienceMs; !isDone(); await pause(1)) {
-    if (performance.now() > endMs) throw new Error(`timed out waiting until ${what}`);
-  }
-}
+import { until } from '../../../test/kit/fixtures/waiting.ts';
 
 interface Answered {
   readonly index: string;
@@ -73,12 +66,12 @@ export class Clients {
     for (let round = 0; round < changes; round++) {
       const place = round % services.length;
       const expected = Math.floor((queries + services.length - 1 - place) / services.length);
-      await until(() => waiting === queries, 'all queries wait');
+      await until(() => waiting === queries, 'all queries to wait');
       await pause(settleMs);
       for (const each of answered) each.length = 0;
       const sinceMs = performance.now();
       await this.#put(services[place] ?? '', 0, `round ${round}`);
-      await until(() => (answered[place]?.length ?? 0) >= expected, 'all have heard of the change');
+      await until(() => (answered[place]?.length ?? 0) >= expected, 'all queries to see the change');
       const times = (answered[place] ?? []).map(({ atMs }) => atMs - sinceMs);
       firsts.push(Math.min(...times));
       lasts.push(Math.max(...times));

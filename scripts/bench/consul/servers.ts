@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { freePorts } from '../../../test/kit/fixtures/free-ports.ts';
 import { Cluster } from '../../../test/kit/cluster/cluster.ts';
 import { planMembers } from '../../../test/kit/cluster/member-plan.ts';
+import { until } from '../../../test/kit/fixtures/waiting.ts';
 import { killOnExit } from '../../../test/kit/processes/launcher.ts';
 
 /** Three servers that serve the Consul API. */
@@ -21,7 +22,7 @@ export async function startRollcall(directory: string): Promise<Servers> {
   const members = await planMembers(3, true);
   const cluster = new Cluster({ directory, members });
   cluster.startAll();
-  await cluster.whole(startMsMax);
+  await cluster.ready(startMsMax);
   return {
     name: 'Rollcall',
     urls: members.map(({ web }) => `http://127.0.0.1:${web}`),
@@ -91,8 +92,9 @@ async function untilLed(urls: readonly string[]): Promise<void> {
       return false;
     }
   };
-  for (const endMs = performance.now() + startMsMax; performance.now() < endMs; await pause(200)) {
-    if ((await Promise.all(urls.map(isLed))).every(Boolean)) return;
-  }
-  throw new Error('the servers have not found each other');
+  await until(
+    async () => (await Promise.all(urls.map(isLed))).every(Boolean),
+    'the servers to find each other',
+    startMsMax,
+  );
 }

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { GrpcCalls } from '../../../test/kit/processes/grpc-calls.ts';
 import type { LoadStore } from '../../../test/kit/load/load-store.ts';
-import { type MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
+import type { MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
 import { until } from '../../../test/kit/fixtures/waiting.ts';
 import { killOnExit } from '../../../test/kit/processes/launcher.ts';
 import { fetchEtcdStatus, etcdCommand } from './etcd-member.ts';
@@ -68,17 +68,21 @@ export class EtcdCluster implements MeasuredCluster {
 
   whole(timeoutMs: number): Promise<Leader> {
     let applied: number | undefined;
-    return until(async () => {
-      const statuses = await Promise.all(
-        [...this.addresses.values()].map((address) => fetchEtcdStatus(this.#calls, address)),
-      );
-      const at = statuses.findIndex((status) => status !== undefined && status.member === status.leader);
-      const leader = statuses[at];
-      if (leader === undefined || statuses.some((status) => status?.leader !== leader.member)) return undefined;
-      applied ??= leader.applied;
-      const reached = Math.min(...statuses.map((status) => status?.applied ?? 0));
-      return reached >= applied ? { id: this.#plans[at]?.id ?? '', term: leader.term } : undefined;
-    }, 'all members of etcd to be caught up', timeoutMs);
+    return until(
+      async () => {
+        const statuses = await Promise.all(
+          [...this.addresses.values()].map((address) => fetchEtcdStatus(this.#calls, address)),
+        );
+        const at = statuses.findIndex((status) => status !== undefined && status.member === status.leader);
+        const leader = statuses[at];
+        if (leader === undefined || statuses.some((status) => status?.leader !== leader.member)) return undefined;
+        applied ??= leader.applied;
+        const reached = Math.min(...statuses.map((status) => status?.applied ?? 0));
+        return reached >= applied ? { id: this.#plans[at]?.id ?? '', term: leader.term } : undefined;
+      },
+      'all members of etcd to be caught up',
+      timeoutMs,
+    );
   }
 
   async settled(timeoutMs: number): Promise<void> {

@@ -195,7 +195,7 @@ export class GapRun {
   /** Waits for writes to resume, so that an ongoing gap is measured in full. */
   async #flowing(): Promise<void> {
     const enough = this.#load.acknowledged + 20;
-    await until(async () => (this.#load.acknowledged >= enough ? true : undefined), 'acknowledged writes', 30_000);
+    await until(() => this.#load.acknowledged >= enough, 'acknowledged writes', 30_000);
   }
 
   /** Verifies that every member has every acknowledged write. */

@@ -39,7 +39,7 @@ export class RollcallCluster implements MeasuredCluster {
   }
 
   async whole(timeoutMs: number): Promise<Leader> {
-    const { leaderId, term } = await this.#cluster.whole(timeoutMs);
+    const { leaderId, term } = await this.#cluster.ready(timeoutMs);
     return { id: leaderId, term: Number(term) };
   }
 

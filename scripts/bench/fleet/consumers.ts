@@ -3,7 +3,7 @@ import { finished } from 'node:stream/promises';
 import { type Dispatcher, Pool } from 'undici';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { XdsClient } from '../../../test/kit/doubles/xds-client.ts';
-import { type MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
+import type { MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
 import { sleep } from '../../../test/kit/fixtures/waiting.ts';
 import { Delays } from './delays.ts';
 import { isDeployed, serviceName } from './instances.ts';

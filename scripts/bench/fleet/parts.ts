@@ -1,6 +1,6 @@
 import { loadavg } from 'node:os';
 import { freePorts } from '../../../test/kit/fixtures/free-ports.ts';
-import { type Cluster } from '../../../test/kit/cluster/cluster.ts';
+import type { Cluster } from '../../../test/kit/cluster/cluster.ts';
 import { type MemberPlan, planMembers } from '../../../test/kit/cluster/member-plan.ts';
 import { sleep, until } from '../../../test/kit/fixtures/waiting.ts';
 import { startBrowser } from '../../../test/kit/support/ui/browser.ts';
@@ -120,7 +120,7 @@ async function whileChanging(fleet: Fleet, consumers: Consumers | undefined, nam
   const cpuMs = await printCost(fleet, name);
   await finish(changes);
   const pending = (): readonly string[] => consumers?.delays.pending ?? [];
-  await until(async () => pending().length === 0 || undefined, 'all changes', 30_000).catch(() =>
+  await until(() => pending().length === 0, 'all changes', 30_000).catch(() =>
     fail(`${pending().length} changes did not reach ${[...new Set(pending())].join(', ')} within 30 s`),
   );
   return cpuMs;

@@ -5,7 +5,7 @@ import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { freePorts } from '../../../test/kit/fixtures/free-ports.ts';
 import { Cluster } from '../../../test/kit/cluster/cluster.ts';
-import { type MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
+import type { MemberPlan } from '../../../test/kit/cluster/member-plan.ts';
 import { sleep } from '../../../test/kit/fixtures/waiting.ts';
 import { memoryMibOf, usageOf } from '../cluster/member-figures.ts';
 import { scrape } from '../cluster/scrape.ts';
@@ -51,7 +51,7 @@ export class MeasuredMember {
   async restart(canCollect: boolean = false): Promise<void> {
     await this.#cluster.kill(this.plan.id, 'SIGKILL');
     this.#cluster.start(this.plan.id, [], canCollect ? collectOnSignal : []);
-    await this.#cluster.whole(timeoutMs);
+    await this.#cluster.ready(timeoutMs);
   }
 
   async collectGarbage(): Promise<void> {

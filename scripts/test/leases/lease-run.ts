@@ -1,8 +1,8 @@
 import type { SeededRandom } from '../../../src/base/random.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { quantile } from '../../bench/cluster/member-figures.ts';
-import { type Cluster } from '../../../test/kit/cluster/cluster.ts';
-import { until } from '../../../test/kit/fixtures/waiting.ts';
+import type { Cluster } from '../../../test/kit/cluster/cluster.ts';
+import { sleep, until } from '../../../test/kit/fixtures/waiting.ts';
 import { Keeper, type KeptLease } from './keeper.ts';
 import { RemovalWatch } from './removal-watch.ts';
 
@@ -61,7 +61,7 @@ export class LeaseRun {
   async run(): Promise<LeaseRunResult> {
     const { cluster, onProgress } = this.#options;
     cluster.startAll();
-    await cluster.leader(60_000);
+    await cluster.ready(60_000);
     this.#watch.start();
     await this.#register();
     await this.#keep();
@@ -133,10 +133,14 @@ export class LeaseRun {
   /** Waits until every active lease has been renewed again. */
   async #keep(): Promise<void> {
     const sinceMs = performance.now();
-    await until(async () => {
-      const late = this.#leases.find(({ leftMs, sentMs }) => leftMs === Infinity && sentMs < sinceMs);
-      return late === undefined || this.#breaches.length > 0 ? true : undefined;
-    }, 'a renewal of every lease', 4 * this.#options.ttlMs);
+    await until(
+      () => {
+        const late = this.#leases.find(({ leftMs, sentMs }) => leftMs === Infinity && sentMs < sinceMs);
+        return late === undefined || this.#breaches.length > 0;
+      },
+      'a renewal of every lease',
+      4 * this.#options.ttlMs,
+    );
   }
 
   async #round(round: number): Promise<string> {
@@ -154,16 +158,19 @@ export class LeaseRun {
         left.push(lease);
       }
     }, 100);
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    await sleep(500);
     const kill = round % 2 === 1;
     this.#changesMs.push(performance.now());
     if (kill) await this.#kill(leader);
     else await this.#pause(leader);
-    await until(async () => (left.length >= leftPerRound ? true : undefined), 'all leases to be left', 10_000);
+    await until(() => left.length >= leftPerRound, 'all leases to be left', 10_000);
     clearInterval(leaving);
     const limitMs = 3 * ttlMs + this.#options.electionTimeoutMs + 2_000;
-    await until(async () =>
-      left.every(({ instance }) => !this.#byInstance.has(instance)) || this.#breaches.length > 0 ? true : undefined, `the ends of ${left.length} leases`, limitMs);
+    await until(
+      () => left.every(({ instance }) => !this.#byInstance.has(instance)) || this.#breaches.length > 0,
+      `the ends of ${left.length} leases`,
+      limitMs,
+    );
     await this.#keep();
     const late = quantile(this.#lateMs.slice(-(this.#ended - endedBefore)), 1).toFixed(0);
     const how = kill ? 'killed' : 'paused';
@@ -173,7 +180,7 @@ export class LeaseRun {
 
   async #kill(leader: string): Promise<void> {
     await this.#options.cluster.kill(leader, 'SIGKILL');
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    await sleep(1_000);
     this.#options.cluster.start(leader);
   }
 
@@ -182,14 +189,18 @@ export class LeaseRun {
     const pid = this.#options.cluster.pidOf(leader);
     if (pid === undefined) throw new Error(`leader ${leader} is not there`);
     process.kill(pid, 'SIGSTOP');
-    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    await sleep(pauseMs);
     process.kill(pid, 'SIGCONT');
-    await until(async () => {
-      const statuses = await this.#options.cluster.statuses();
-      const named = new Set([...statuses.values()].map(({ leaderId }) => leaderId));
-      const [now] = named;
-      return named.size === 1 && now !== '' && now !== leader ? true : undefined;
-    }, 'another leader', 10_000);
+    await until(
+      async () => {
+        const statuses = await this.#options.cluster.statuses();
+        const named = new Set([...statuses.values()].map(({ leaderId }) => leaderId));
+        const [now] = named;
+        return named.size === 1 && now !== '' && now !== leader;
+      },
+      'another leader',
+      10_000,
+    );
   }
 
   #removed(instance: string, nowMs: number): void {

@@ -74,29 +74,37 @@ export class Operator {
   /** Resolves with the leader's status once all running members have joined as intended. */
   settled(): Promise<Status> {
     const expected = this.#running.map(({ id, isLearner }) => `${id}${isLearner ? ' learner' : ''}`).join(', ');
-    return until(async () => {
-      const running = this.#running;
-      const statuses = await Promise.all(running.map(({ address }) => this.#status.ask(address)));
-      const leader = statuses.find((status) => status !== undefined && status.leaderId === status.memberId);
-      const follow = statuses.every((status) => status !== undefined && status.leaderId === leader?.memberId);
-      return leader !== undefined && follow && running.every((member) => isIn(leader, member)) ? leader : undefined;
-    }, `the members ${expected}`, joinMsMax);
+    return until(
+      async () => {
+        const running = this.#running;
+        const statuses = await Promise.all(running.map(({ address }) => this.#status.ask(address)));
+        const leader = statuses.find((status) => status !== undefined && status.leaderId === status.memberId);
+        const follow = statuses.every((status) => status !== undefined && status.leaderId === leader?.memberId);
+        return leader !== undefined && follow && running.every((member) => isIn(leader, member)) ? leader : undefined;
+      },
+      `the members ${expected}`,
+      joinMsMax,
+    );
   }
 
   /** Resolves once all running members have the same state. Call it only after writes have stopped. */
   async converged(): Promise<void> {
-    await until(async () => {
-      const statuses = await Promise.all(this.#running.map(({ address }) => this.#status.ask(address)));
-      const answered = statuses.filter((status) => status !== undefined);
-      return answered.length === statuses.length && isConverged(answered) ? true : undefined;
-    }, 'the same state on all members', joinMsMax);
+    await until(
+      async () => {
+        const statuses = await Promise.all(this.#running.map(({ address }) => this.#status.ask(address)));
+        const answered = statuses.filter((status) => status !== undefined);
+        return answered.length === statuses.length && isConverged(answered);
+      },
+      'the same state on all members',
+      joinMsMax,
+    );
   }
 
   /** The exit code of a member, once it has ended by itself. */
   async endOf(id: string): Promise<number | null> {
     const member = this.#members.find((one) => one.id === id);
     if (member === undefined) throw new Error(`no member ${id} was started`);
-    await until(async () => (member.process.exitCode === null ? undefined : true), `member ${id} to end`, joinMsMax);
+    await until(() => member.process.exitCode !== null, `member ${id} to end`, joinMsMax);
     return member.process.exitCode;
   }
 

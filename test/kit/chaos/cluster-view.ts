@@ -60,7 +60,7 @@ export class ClusterView {
         if (statuses.length < ids.length || leaders.size !== 1 || leaders.has('')) return undefined;
         const applied = statuses.map(({ appliedIndex }) => Number(appliedIndex));
         reached ??= Math.max(...applied);
-        return Math.min(...applied) >= reached ? true : undefined;
+        return Math.min(...applied) >= reached;
       },
       `members ${ids.join(', ')} to follow one leader and catch up`,
       timeoutMs,

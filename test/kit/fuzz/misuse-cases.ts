@@ -1,6 +1,7 @@
 // Calls that violate gRPC or HTTP/2. Each has its own connection, so that it cannot disturb other cases.
 import { gzipSync } from 'node:zlib';
 import type { OutgoingHttpHeaders } from 'node:http2';
+import { sleep } from '../fixtures/waiting.ts';
 import type { CaseKind, FuzzCase, World } from './cases.ts';
 import { targetOf } from './cases.ts';
 import type { CallOptions } from './connection.ts';
@@ -208,7 +209,7 @@ function deafCase(world: World, draw: Draw): FuzzCase {
       stream.on('error', () => undefined);
       stream.pause();
       for (const message of messages) stream.write(message);
-      await new Promise((resolve) => setTimeout(resolve, 3 * holdMs));
+      await sleep(3 * holdMs);
       connection.close();
       return { key: 'left by the client' };
     },

@@ -1,5 +1,6 @@
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Watch } from '../../../src/client/watch/watch.ts';
+import { sleep, until } from '../fixtures/waiting.ts';
 
 const namespace = 'probe';
 const service = 'probe';
@@ -43,7 +44,7 @@ export class Probe {
       });
       this.slowestMs = Math.max(this.slowestMs, performance.now() - startMs);
       this.rounds++;
-      await new Promise((resolve) => setTimeout(resolve, everyMs));
+      await sleep(everyMs);
     }
   }
 
@@ -58,11 +59,8 @@ export class Probe {
     if (!instances.some((one) => one.incarnation >= incarnation)) {
       throw new Error(`${id} was registered as ${incarnation} and is not found`);
     }
-    const untilMs = performance.now() + seenWithinMs;
-    while ((this.#seen.get(id) ?? 0) < incarnation && !this.#stop.signal.aborted) {
-      if (performance.now() > untilMs) throw new Error(`the watch has not seen ${id} as ${incarnation}`);
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+    const isSeen = (): boolean => (this.#seen.get(id) ?? 0) >= incarnation || this.#stop.signal.aborted;
+    await until(isSeen, `the watch to see ${id} as ${incarnation}`, seenWithinMs);
   }
 
   /** Keeps the highest incarnation seen of each id. */

@@ -1,4 +1,5 @@
 import type { Cluster } from '../cluster/cluster.ts';
+import { sleep } from '../fixtures/waiting.ts';
 import type { FuzzRun } from './fuzz-run.ts';
 import type { Probe } from './probe.ts';
 import type { Vitals } from './vitals.ts';
@@ -60,23 +61,22 @@ export class ResourceMonitor {
   async settle(ms: number, probe: Probe): Promise<void> {
     this.#ended = true;
     await this.#done;
-    await new Promise((resolve) => setTimeout(resolve, ms));
+    await sleep(ms);
     const low = new Map([...this.#samples.keys()].map((id) => [id, new LowWater()]));
     for (let i = 0; i < 8; i++) {
       for (const [id, vitals] of await this.#all()) low.get(id)?.add(vitals);
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      await sleep(500);
     }
     await probe.stop();
     for (const [id, { value }] of low) if (value !== undefined) this.#after.set(id, value);
   }
 
   /** True once no member has a connection, stream, watch or call of a client any more. */
-  async alone(): Promise<true | undefined> {
+  async alone(): Promise<boolean> {
     const all = await this.#all();
-    const busy = [...all.values()].some(
+    return ![...all.values()].some(
       ({ streams, watches, callsInFlight, connections }) => streams + watches + callsInFlight > 0 || connections > 1,
     );
-    return busy ? undefined : true;
   }
 
   /** Rows of the report: a member's memory, MiB, before, in each tenth of the run, and after. */
@@ -116,7 +116,7 @@ export class ResourceMonitor {
 
   async #watch(): Promise<void> {
     while (!this.#ended) {
-      await new Promise((resolve) => setTimeout(resolve, sampleMs));
+      await sleep(sampleMs);
       try {
         const all = await this.#all();
         for (const [id, vitals] of all) this.#keep(id, { requests: this.#run.requests, vitals });

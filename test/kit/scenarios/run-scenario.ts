@@ -40,7 +40,7 @@ async function runSteps({ steps }: Scenario, world: World): Promise<void> {
   const { members, participants, setup } = world;
   if (steps.some((step) => 'disk' in step)) members.disks.enable();
   await Promise.all(members.all.map((member) => members.start(member)));
-  await members.cluster.leader(waitTimeoutMs);
+  await members.cluster.ready(waitTimeoutMs);
   for (const [index, [name, action]] of steps.flatMap((step) => Object.entries(step)).entries()) {
     if (participants.every(({ verdict }) => verdict.failure !== undefined)) return;
     world.step = `step ${index + 1} (${name})`;

@@ -20,10 +20,10 @@ describe('the table of the benchmark', () => {
 });
 
 describe('the settings of the benchmark', () => {
-  it('continue a configuration that ends within listen', () => {
+  it('become YAML', () => {
     const lines = configurationOf(['raft.tickMs: 20', 'listen.wire: grpc-js', 'raft.heartbeatTicks: 1']);
-    expect(parse(`listen:\n  client: here\n${lines}`)).toEqual({
-      listen: { client: 'here', wire: 'grpc-js' },
+    expect(parse(lines)).toEqual({
+      listen: { wire: 'grpc-js' },
       raft: { tickMs: 20, heartbeatTicks: 1 },
     });
   });

@@ -67,7 +67,7 @@ export const operatorFaults: readonly Fault[] = [
         return members.find(({ memberId }) => memberId === id)?.kind ?? 'absent';
       };
       await place.start(id);
-      await until(async () => ((await kindOf()) === 'voter' ? true : undefined), `${id} to become a voter`, orderMsMax);
+      await until(async () => (await kindOf()) === 'voter', `${id} to become a voter`, orderMsMax);
       await untilTaken(`${id} to be removed`, async () => {
         if ((await kindOf()) !== 'absent') await operator.cluster.removeMember({ memberId: id });
         return true;

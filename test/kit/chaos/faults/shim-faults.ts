@@ -26,8 +26,8 @@ async function cutPower(context: FaultContext, ids: readonly string[]): Promise<
   }
   await context.sleep(noteMs);
   for (const control of controls) control.set('diesWriting', 1);
-  const oneEnded = async (): Promise<true | undefined> =>
-    (await Promise.all(ids.map((id) => place.isRunning(id)))).includes(false) ? true : undefined;
+  const oneEnded = async (): Promise<boolean> =>
+    (await Promise.all(ids.map((id) => place.isRunning(id)))).includes(false);
   await until(oneEnded, 'a member to end in the midst of a write', writeMsMax).catch((error: unknown) => {
     if (!(error instanceof WaitTimeoutError)) throw error;
   });
@@ -82,7 +82,7 @@ export const shimFaults: readonly Fault[] = [
       control.set('isNoting', 1);
       await context.sleep(noteMs);
       control.set('syncsFail', 1);
-      const hasEnded = async (): Promise<true | undefined> => ((await place.isRunning(id)) ? undefined : true);
+      const hasEnded = async (): Promise<boolean> => !(await place.isRunning(id));
       await until(hasEnded, `member ${id}, whose syncs fail, to end`, failureMsMax);
       control.set('isNoting', 0);
       control.set('syncsFail', 0);

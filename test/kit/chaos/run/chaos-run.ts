@@ -295,8 +295,7 @@ export class ChaosRun {
   }
 
   async #writesSince(ms: number): Promise<void> {
-    const enough = async (): Promise<true | undefined> => (this.#pace.writesSince(ms) >= 10 ? true : undefined);
-    await until(enough, 'acknowledged writes', recoveryMsMax);
+    await until(() => this.#pace.writesSince(ms) >= 10, 'acknowledged writes', recoveryMsMax);
   }
 
   #context(): FaultContext {
@@ -322,7 +321,7 @@ export class ChaosRun {
     workload.mend();
     const mendedMs = this.#world.monotonicMs();
     await this.#orViolation('progress', () =>
-      until(async () => (this.#recorder.open.size === 0 ? true : undefined), 'every call to end', answerMsMax),
+      until(() => this.#recorder.open.size === 0, 'every call to end', answerMsMax),
     );
     for (let tries = 0; ; tries++) {
       const before = await this.#orViolation('replicas', () => this.#view.equal(initial, recoveryMsMax));
@@ -353,10 +352,10 @@ export class ChaosRun {
   async #allRead(workload: Workload, revision: number, mendedMs: number): Promise<void> {
     try {
       await until(
-        async () => {
+        () => {
           const nowMs = this.#world.monotonicMs();
-          if (nowMs - mendedMs <= calmMsMin || nowMs - this.#watchedMs <= silenceMs) return undefined;
-          return workload.behind(revision).length === 0 ? true : undefined;
+          if (nowMs - mendedMs <= calmMsMin || nowMs - this.#watchedMs <= silenceMs) return false;
+          return workload.behind(revision).length === 0;
         },
         'every watch to be told everything',
         recoveryMsMax,

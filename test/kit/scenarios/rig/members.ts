@@ -4,7 +4,7 @@ import { stringify } from 'yaml';
 import { must } from '../../../../src/base/assert.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { Cluster } from '../../cluster/cluster.ts';
-import { type MemberPlan } from '../../cluster/member-plan.ts';
+import type { MemberPlan } from '../../cluster/member-plan.ts';
 import { until } from '../../fixtures/waiting.ts';
 import { Disks } from './disks.ts';
 import { Relay } from './relay.ts';

@@ -1,8 +1,6 @@
 import type { InstanceInput } from '../../../../src/client/types.ts';
 import { startCluster, type TestClusterOptions } from '../../cluster/test-cluster.ts';
 
-export const soon = { timeout: 30_000, interval: 50 };
-
 /** A cluster with a name, and a client that needs no TLS on this machine. */
 export async function startPlace(name: string, options: TestClusterOptions = {}) {
   const cluster = await startCluster({ configuration: `clusterName: ${name}`, ...options });
