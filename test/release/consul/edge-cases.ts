@@ -7,7 +7,7 @@ export interface EdgeCase {
   readonly words?: string;
   /** The entry of docs/guides/consul.md that describes how the responses differ. */
   readonly difference?: string;
-  /** The status of Consul 1.14 in test/e2e/consul/recorded, where the version that runs here has another. */
+  /** The status of Consul 1.14 in test/integration/consul/recorded, where the version that runs here has another. */
   readonly newerStatus?: number;
 }
 
