@@ -105,7 +105,7 @@ describe('a script check', () => {
   it('is killed with its descendants on timeout or abort', async () => {
     const scratch = new Scratch();
     const pid = scratch.file('pid');
-    const text = `sleep 30 & echo $! > ${pid}; wait`;
+    const text = `sleep 400 & echo $! > ${pid}; wait`;
     // It may not have been reaped yet.
     const isGone = (): boolean =>
       /^(?:Z.*\n)?$/.test(String(spawnSync('ps', ['-o', 'stat=', '-p', scratch.read('pid').trim()]).stdout));

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { freePortRange } from '../../kit/fixtures/free-ports.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
 import { root } from '../../kit/project/project.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
@@ -39,6 +40,15 @@ it('`dev --data=~/registry` expands ~, which shells do not in that position', as
   });
   await dev.says(devDocument);
   expect(addressesIn(dev.stdout)).toMatchObject({ directory: scratch.file('home/registry') });
+});
+
+it('`dev --data` starts again with its data', async () => {
+  const data = new Scratch().path;
+  const first = await startDev(0, '--data', data);
+  expect(await cli('config', 'set', 'kept', 'yes', '--server', first.address)).toMatchObject({ exitCode: 0 });
+  await first.process.kill();
+  const second = await startDev(0, '--data', data);
+  expect((await cli('config', 'get', 'kept', '--server', second.address)).stdout).toContain('yes');
 });
 
 it.each([

@@ -46,7 +46,7 @@ describe('rollcall lock', () => {
   });
 
   it('stops its command when the lock is lost, and says so', async () => {
-    const each = lock('lost', 'echo up; exec sleep 60', '--ttl', '5s');
+    const each = lock('lost', 'echo up; exec sleep 400', '--ttl', '5s');
     await each.says('up');
     const { locks } = await client.listLocks({ prefix: 'lost' });
     await client.revokeLease({ leaseId: locks[0]?.holder.leaseId ?? 0 });
@@ -58,7 +58,7 @@ describe('rollcall lock', () => {
     'has its command killed by the guard after %s',
     async (signal) => {
       const name = `gone-${signal.toLowerCase()}`;
-      const each = lock(name, 'echo $$; exec sleep 60', '--ttl', '5s');
+      const each = lock(name, 'echo $$; exec sleep 400', '--ttl', '5s');
       await each.says(/^\d+\n/);
       const pid = Number.parseInt(each.stdout, 10);
       const guard = await until(() => {

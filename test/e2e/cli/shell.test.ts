@@ -95,7 +95,7 @@ it.each(['my files', "it's $HOME (1)"])('a shell can load the client.env of `ini
 
 it('Ctrl-Z also suspends the command of run, until the shell resumes both', async (context) => {
   if (process.platform !== 'linux') context.skip('reads states in /proc, which only Linux has');
-  const command = `sh -c 'echo $$ > ${scratch.file('command')}; exec sleep 50'`;
+  const command = `sh -c 'echo $$ > ${scratch.file('command')}; exec sleep 400'`;
   const run = `${program} run stopped --no-wait --no-drain --endpoint main=http://127.0.0.1:9 -- ${command}`;
   scratch.write('job', `${run} & echo $! > ${scratch.file('run')}; wait -f $!`);
   // Job control needs a terminal, which `script` from util-linux provides.

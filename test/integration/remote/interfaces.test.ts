@@ -30,7 +30,7 @@ const states = fc
       atLeast: fc.constantFrom(undefined, undefined, 1, 4),
       isOff: fc.constantFrom(false, false, true),
     }),
-    { numRuns: cases(30), unbiased: true },
+    { numRuns: cases(150), unbiased: true },
   )
   .map((state, i) => ({ service: `s${i}`, ...state }));
 type State = (typeof states)[number];

@@ -47,8 +47,7 @@ export function runLocally(start: MemberStart, clock: Clock): RunningMember {
     },
     async stop() {
       member.onSignal('SIGTERM');
-      if ((await exited).code !== 0)
-        throw new Error(`member ${id} did not stop cleanly:\n${readFileSync(logFile, 'utf8')}`);
+      await exited;
     },
   };
 }

@@ -25,7 +25,7 @@ checks: { networks: [127.0.0.0/8, '::1'] }`;
 /** The product's default, for tests of a frozen leader or a lost quorum. */
 export const fastElections = 'raft: { electionTicksMin: 10, electionTicksMax: 20 }\n';
 
-/** Undoes the settings for tests, as the checks of a release need. */
+/** The product's elections and permissions, as the checks of a release need. */
 export const productDefaults = `${fastElections}auth: { administrators: [] }\n`;
 
 export interface TestClusterOptions extends Omit<ClusterOptions, 'credentials' | 'directory' | 'members' | 'run'> {
@@ -65,8 +65,16 @@ export async function planCluster(options: TestClusterOptions = {}): Promise<Tes
   // Loading a member's sources takes seconds.
   const { runLocally } = await import('./local-member.ts');
   const clock = new VirtualClock();
-  cleanUp(() => clock.stop());
-  return new TestCluster({ ...common, run: (start) => runLocally(start, clock) }, scratch, tls?.client, clock);
+  // A member that has failed closes nothing, so in this process it may even keep answering.
+  const failures: string[] = [];
+  const onExit = (id: string, code: number | null): unknown => code !== 0 && failures.push(cluster.logTail(id));
+  cleanUp(() => {
+    clock.stop();
+    if (failures.length > 0) throw new Error(`a member has failed:\n${failures.join('\n')}`);
+  });
+  const run: ClusterOptions['run'] = (start) => runLocally(start, clock);
+  const cluster = new TestCluster({ onExit, ...common, run }, scratch, tls?.client, clock);
+  return cluster;
 }
 
 export class TestCluster extends Cluster {

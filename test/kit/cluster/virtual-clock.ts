@@ -10,8 +10,8 @@ const stepMs = 50;
 const turnsPerStep = 4;
 
 /**
- * Time for members and clients in this process. It runs at the real pace, but stands still while the process is
- * paused or busy, so a slow machine uses up no timeout or lease. `advance` skips ahead.
+ * Time for members and clients in this process. Its timers run at the real pace, but stand still while the process is
+ * paused or busy, so a slow machine uses up no timeout or lease. Its date never lags, since TLS checks the real one.
  */
 export class VirtualClock implements Clock {
   readonly #timers = new ManualClock();

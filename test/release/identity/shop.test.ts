@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, type TestContext, vi } from 'vitest';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { sleep } from '../../kit/fixtures/waiting.ts';
 import { Backend } from '../../kit/scenarios/rig/backend.ts';
@@ -112,7 +112,7 @@ afterAll(async () => {
   await cluster.close();
 }, timeout);
 
-it('goes from plaintext to enforced without a failed call', { timeout }, async () => {
+async function enforce(): Promise<void> {
   // The last is the response of gRPC.
   const plaintexts = [secret, 'HTTP/1.1', '\0\0\0\0\x02\x08\x01'];
   const seenIn = (packets: string): string[] => plaintexts.filter((text) => packets.includes(text));
@@ -130,9 +130,10 @@ it('goes from plaintext to enforced without a failed call', { timeout }, async (
   }
   const packets = await wire();
   expect([packets.length > 100_000, seenIn(packets)]).toEqual([true, []]);
-});
+}
 
-it('presents renewed certificates to new instances', { timeout }, async () => {
+/** New instances must see renewed certificates. */
+async function renew(): Promise<void> {
   const expiryOf = (name: string): number =>
     Date.parse(
       new X509Certificate(readFileSync(join(cluster.scratch.file(`identity-${name}`), 'certificate.pem'))).validTo,
@@ -150,11 +151,10 @@ it('presents renewed certificates to new instances', { timeout }, async () => {
   await deploy();
   await admin(`roots remove ${old} --wait 2m`);
   await expectNoFailure();
-});
+}
 
-it("no caller accepts another service's certificate, although it has a connection there", { timeout }, async ({
-  annotate,
-}) => {
+/** No caller accepts another service's certificate, although it has a connection there. */
+async function callImpostors(annotate: TestContext['annotate']): Promise<void> {
   isCalling = false;
   await calling;
   for (const { port, protocol } of instances.slice(-2)) {
@@ -175,4 +175,13 @@ it("no caller accepts another service's certificate, although it has a connectio
   expect(outcomes.filter((each) => !/identity|UNAVAILABLE|fetch failed|status 50[23]/i.test(each))).toEqual([]);
   // The xDS examples call at their own pace, and without that header.
   expect(arrivals).toBe(callers.filter(({ name }) => !name.startsWith('xds-')).length);
+}
+
+// One test, since each step calls the instances that the step before has started.
+it('goes from plaintext to enforced and renews without a failed call, and rejects impostors', {
+  timeout: 3 * timeout,
+}, async ({ annotate }) => {
+  await enforce();
+  await renew();
+  await callImpostors(annotate);
 });

@@ -1,7 +1,7 @@
 // Every view of the web UI in Chromium: accessibility, narrow screens, and large registries.
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
-import { act, faultsOf, hasBrowser } from '../../kit/support/ui/browser.ts';
+import { act, faultsOf, hasBrowser, newPage } from '../../kit/support/ui/browser.ts';
 import { type ShopPage, startShopPage } from '../../kit/support/ui/shop-page.ts';
 
 describe.skipIf(!hasBrowser)('the web UI', () => {
@@ -20,7 +20,6 @@ describe.skipIf(!hasBrowser)('the web UI', () => {
       identities: ['token:ci'],
     });
   });
-  afterAll(() => ui?.stop());
 
   it.each([
     ['', '5 problems, 1 notice'],
@@ -89,12 +88,12 @@ describe.skipIf(!hasBrowser)('the web UI', () => {
   });
 
   it('shows the bad canary and the dead host of `rollcall dev --demo`', async () => {
-    const { expectText, page } = ui;
+    // The other page has the virtual time of its member.
+    const page = await newPage(ui.browser, Date.now(), { viewport: { width: 1_440, height: 900 } });
     const dev = new RollcallProcess(['dev', '--demo', '--port', '0']);
-    onTestFinished(() => dev.kill());
     await dev.says('A demo shop is running');
     await page.goto(/http:\S+\/ui\//.exec(dev.stdout)?.[0] ?? '');
-    await expectText('host node-4: 4 instances of');
+    await page.getByText('host node-4: 4 instances of').first().waitFor();
     await page.getByRole('link', { name: 'version 2.8.0 of payments fails' }).click();
     await page.getByRole('row', { name: /^payments-3 .*calls-fail.* ms$/ }).waitFor();
     await act(page, 'Roll back 2.8.0…', 'Set the route');

@@ -2,7 +2,7 @@
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { Client, credentials } from '@grpc/grpc-js';
 import { cleanUp } from '../../fixtures/cleanup.ts';
-import { until } from '../../fixtures/waiting.ts';
+import { until, waitTimeoutMs } from '../../fixtures/waiting.ts';
 import { rollcall } from '../../../../src/gen/rollcall.js';
 import { leaderLost } from '../../../../src/registry/api/retried-writes.ts';
 import { detailsOf, drainedStream, RawClient } from '../../doubles/grpc-harness.ts';
@@ -91,7 +91,9 @@ export class RegistryCaller {
     properties: Properties,
   ): Promise<Message> {
     const bytes = request.encode(properties).finish();
-    return response.decode(await this.raw.unary(`/rollcall.v1.Registry/${method}`, bytes));
+    return response.decode(
+      await this.raw.unary(`/rollcall.v1.Registry/${method}`, bytes, { deadline: Date.now() + waitTimeoutMs }),
+    );
   }
 }
 

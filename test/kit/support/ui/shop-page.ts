@@ -6,8 +6,7 @@ import { LargeShop } from './large-shop.ts';
 /** A member with the large shop, and a page of 1440 x 900 pixels. */
 export async function startShopPage({ bypassCSP }: { readonly bypassCSP: boolean }) {
   const [cluster, browser] = await Promise.all([startCluster({ configuration: 'clusterName: shop' }), startBrowser()]);
-  const stop = (): Promise<void> => browser.close();
-  cleanUp(stop);
+  cleanUp(() => browser.close());
   const [client, url] = [cluster.client(), cluster.webOf()];
   const shop = new LargeShop(client, url);
   await shop.start(cluster.clock);
@@ -16,7 +15,7 @@ export async function startShopPage({ bypassCSP }: { readonly bypassCSP: boolean
   page.on('pageerror', ({ message }) => errors.push(message));
   const open = async (view: string): Promise<void> => void (await page.goto(`${url}/ui/#/${view}`));
   const expectText = (text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor();
-  return { browser, client, errors, expectText, open, page, shop, stop, url };
+  return { browser, client, errors, expectText, open, page, shop, url };
 }
 
 export type ShopPage = Awaited<ReturnType<typeof startShopPage>>;

@@ -5,10 +5,11 @@ import { expect, it } from 'vitest';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 import { blocksOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';
-import { sleep, until } from '../../kit/fixtures/waiting.ts';
+import { eventually, sleep, until } from '../../kit/fixtures/waiting.ts';
 import { readText } from '../../kit/project/project.ts';
 
-const cluster = await startCluster({ size: 3, tls: true });
+// The consensus thread of a process reloads the files by itself.
+const cluster = await startCluster({ size: 3, tls: true, processes: true });
 /** What members and clients read. */
 const machines = cluster.scratch.file('tls');
 /** The operator's folder, from which changed files are copied to the machines. */
@@ -102,7 +103,7 @@ it('CAs are rotated under load without failed calls or data loss, and the old on
     expect(await cli(...command.split(' ').slice(1), '--directory', folder)).toMatchObject({ exitCode: 0 });
     const before = renewals();
     copyToMachines(files);
-    await cluster.clock.advanceUntil(() => expect(renewals().filter((count, i) => count === before[i])).toEqual([]));
+    await eventually(() => expect(renewals().filter((count, i) => count === before[i])).toEqual([]));
     await load.progress();
   }
   await expect(late.discover({ service: 'held' })).rejects.toThrow('is not accepted');
