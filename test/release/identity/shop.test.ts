@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it, type TestContext, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { sleep } from '../../kit/fixtures/waiting.ts';
 import { Backend } from '../../kit/scenarios/rig/backend.ts';
@@ -153,8 +153,13 @@ async function renew(): Promise<void> {
   await expectNoFailure();
 }
 
-/** No caller accepts another service's certificate, although it has a connection there. */
-async function callImpostors(annotate: TestContext['annotate']): Promise<void> {
+// One test, since each step calls the instances that the step before has started.
+it('goes from plaintext to enforced and renews without a failed call, and rejects impostors', {
+  timeout: 3 * timeout,
+}, async ({ annotate }) => {
+  await enforce();
+  await renew();
+  // No caller accepts another service's certificate, although it has a connection there.
   isCalling = false;
   await calling;
   for (const { port, protocol } of instances.slice(-2)) {
@@ -175,13 +180,4 @@ async function callImpostors(annotate: TestContext['annotate']): Promise<void> {
   expect(outcomes.filter((each) => !/identity|UNAVAILABLE|fetch failed|status 50[23]/i.test(each))).toEqual([]);
   // The xDS examples call at their own pace, and without that header.
   expect(arrivals).toBe(callers.filter(({ name }) => !name.startsWith('xds-')).length);
-}
-
-// One test, since each step calls the instances that the step before has started.
-it('goes from plaintext to enforced and renews without a failed call, and rejects impostors', {
-  timeout: 3 * timeout,
-}, async ({ annotate }) => {
-  await enforce();
-  await renew();
-  await callImpostors(annotate);
 });
