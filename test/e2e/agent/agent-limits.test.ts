@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { agentLimits } from '../../../src/agent/limits.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
-import { AgentProcess } from '../../kit/processes/agent-process.ts';
+import { AgentProcess } from '../../kit/cluster/agent-process.ts';
 
 it('serves one token while another has too many queries and idle connections', async () => {
   // In this process, the flood of connections would delay the member too.

@@ -5,7 +5,7 @@ import type { ServiceEntry } from '../../../src/frontends/consul/shapes.ts';
 import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
-import { AgentProcess } from '../../kit/processes/agent-process.ts';
+import { AgentProcess } from '../../kit/cluster/agent-process.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { eventually, sleep, waitTimeoutMs } from '../../kit/fixtures/waiting.ts';
 import { launcher } from '../../kit/processes/launcher.ts';

@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
-import { fillLarge } from '../../kit/processes/large-state.ts';
+import { fillLarge } from '../../kit/cluster/large-state.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 
 const mib = 1024 * 1024;

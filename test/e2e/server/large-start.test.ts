@@ -14,7 +14,7 @@ import { checkpointKey, decodeEnvelope, encodeEnvelope } from '../../../src/core
 import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import type { StateCheckpoint } from '../../../src/core/storage/state/state-store.ts';
 import { startCluster, type TestCluster, type TestClusterOptions } from '../../kit/cluster/test-cluster.ts';
-import { fillLarge } from '../../kit/processes/large-state.ts';
+import { fillLarge } from '../../kit/cluster/large-state.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 
 const instances = 600;

@@ -13,7 +13,7 @@ import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
 import { nodeLimits } from '../../../src/frontends/consul/agent-protocol.ts';
 import { Fields } from '../../../src/frontends/consul/body.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
-import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
+import { serveGrpc } from '../../kit/fixtures/serve-grpc.ts';
 
 function run(definition: object): Promise<CheckResult> {
   return new Promise((resolve) => {

@@ -1,7 +1,7 @@
 import * as grpc from '@grpc/grpc-js';
 import { reportLoad, type ServerLoad } from '../../../src/client/grpc.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
-import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
+import { serveGrpc } from '../../kit/fixtures/serve-grpc.ts';
 
 const same = (bytes: Buffer): Buffer => bytes;
 const plain = { requestSerialize: same, requestDeserialize: same, responseSerialize: same, responseDeserialize: same };

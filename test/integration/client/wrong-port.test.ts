@@ -10,7 +10,7 @@ import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
 import { newClient } from '../../kit/support/client/new-client.ts';
-import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
+import { serveGrpc } from '../../kit/fixtures/serve-grpc.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
 

@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import * as grpc from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
+import { serveGrpc } from '../../kit/fixtures/serve-grpc.ts';
 
 const common = `syntax = "proto3";
 package shop.common;

@@ -14,7 +14,7 @@ import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
-import { serveGrpc } from '../../kit/support/grpc/serve-grpc.ts';
+import { serveGrpc } from '../../kit/fixtures/serve-grpc.ts';
 
 const exporter = new InMemorySpanExporter();
 const heard: IncomingHttpHeaders[] = [];

@@ -9,7 +9,7 @@ import type { MethodName } from '../../../src/client/connection/methods.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
 import { closedPort } from '../fixtures/free-ports.ts';
-import { serveGrpc } from '../support/grpc/serve-grpc.ts';
+import { serveGrpc } from '../fixtures/serve-grpc.ts';
 
 export const v1 = rollcall.v1;
 export type Stream = ServerDuplexStream<Buffer, Buffer>;

@@ -8,7 +8,7 @@ import { expect, it } from 'vitest';
 import { productDefaults, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { AgentProcess } from '../../kit/processes/agent-process.ts';
+import { AgentProcess } from '../../kit/cluster/agent-process.ts';
 
 const cluster = await startCluster({ size: 3, processes: true, configuration: productDefaults });
 const agent = new AgentProcess(cluster.directory, 'builder', cluster.members);

@@ -12,7 +12,7 @@ import { productDefaults, startCluster, type TestCluster } from '../../kit/clust
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { eventually } from '../../kit/fixtures/waiting.ts';
-import { fillLarge } from '../../kit/processes/large-state.ts';
+import { fillLarge } from '../../kit/cluster/large-state.ts';
 import { killOnExit } from '../../kit/processes/launcher.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
-import { AgentProcess } from '../../kit/processes/agent-process.ts';
+import { AgentProcess } from '../../kit/cluster/agent-process.ts';
 import { Cluster } from '../../kit/cluster/cluster.ts';
 import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { launcher } from '../../kit/processes/launcher.ts';

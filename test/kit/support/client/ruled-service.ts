@@ -8,7 +8,7 @@ import { spiffeIdIn } from '../../../../src/domain/security/spiffe-id.ts';
 import { type Stream, v1 } from '../../doubles/fake-member.ts';
 import { listen } from '../../fixtures/servers.ts';
 import { until } from '../../fixtures/waiting.ts';
-import { serveGrpc } from '../grpc/serve-grpc.ts';
+import { serveGrpc } from '../../fixtures/serve-grpc.ts';
 import { idOf, nameOf } from './identities.ts';
 
 interface Script {

@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js';
 import { cleanUp } from '../../fixtures/cleanup.ts';
-import { serveGrpc } from '../grpc/serve-grpc.ts';
+import { serveGrpc } from '../../fixtures/serve-grpc.ts';
 
 const same = (bytes: Buffer): Buffer => bytes;
 const plain = { requestSerialize: same, requestDeserialize: same, responseSerialize: same, responseDeserialize: same };

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { RollcallClient } from '../../../src/client/client.ts';
-import type { Cluster } from '../cluster/cluster.ts';
+import type { Cluster } from './cluster.ts';
 
 /** Registers `web-0` and so on. Each takes 16 kB of the state, which LevelDB cannot compress. */
 export async function fillLarge(cluster: Cluster, instances: number): Promise<void> {

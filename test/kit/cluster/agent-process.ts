@@ -3,9 +3,9 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type MemberPlan } from '../cluster/member-plan.ts';
+import { type MemberPlan } from './member-plan.ts';
 import { until } from '../fixtures/waiting.ts';
-import { commandOf, killOnExit, launcher } from './launcher.ts';
+import { commandOf, killOnExit, launcher } from '../processes/launcher.ts';
 
 /** `rollcall agent` as a child process, on ports of 127.0.0.1 that it chooses. The caller must call `stop`. */
 export class AgentProcess {
