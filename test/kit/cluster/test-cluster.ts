@@ -67,7 +67,9 @@ export async function planCluster(options: TestClusterOptions = {}): Promise<Tes
   const clock = new VirtualClock();
   // A member that has failed closes nothing, so in this process it may even keep answering.
   const failures: string[] = [];
-  const onExit = (id: string, code: number | null): unknown => code !== 0 && failures.push(cluster.logTail(id));
+  const onExit = (id: string, code: number | null): void => {
+    if (code !== 0 && !cluster.logOf(id).includes('"event":"removed"')) failures.push(cluster.logTail(id));
+  };
   cleanUp(() => {
     clock.stop();
     if (failures.length > 0) throw new Error(`a member has failed:\n${failures.join('\n')}`);
