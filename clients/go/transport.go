@@ -106,7 +106,7 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		if outcome.IsSuccess() && hasBody(response) {
 			response.Body = &watchedBody{
 				source: response.Body, request: request, attempt: a, latency: latency, span: span,
-				reason: reason, endless: isEventStream(response),
+				reason: reason, endless: isEventStream(response), start: time.Now(),
 			}
 		} else {
 			span.End(outcome)

@@ -22,6 +22,7 @@ type watchedBody struct {
 	reason  figures.Reason
 	endless bool
 	latency time.Duration
+	start   time.Time
 	span    routing.Span
 	ended   atomic.Bool
 }
@@ -57,11 +58,13 @@ func (b *watchedBody) end(err error) {
 	}
 	outcome, endpoint := routing.Succeeded, b.attempt.target.Endpoint
 	switch {
-	case err == io.EOF:
-	case !hasGivenUp(b.request, err):
+	case err != io.EOF && !hasGivenUp(b.request, err):
 		outcome = routing.Erred
 		b.attempt.service.Meter.FailLate(endpoint.Version, endpoint.Id, b.latency)
-	case b.reason == figures.OK && (!b.endless || isLate(b.request) || errors.Is(err, context.DeadlineExceeded)):
+	case b.reason != figures.OK:
+	case err == io.EOF, b.endless && !isLate(b.request) && !errors.Is(err, context.DeadlineExceeded):
+		b.attempt.service.Meter.BodyEnded(endpoint.Version, time.Since(b.start), err != io.EOF)
+	default:
 		b.attempt.service.Meter.AbandonLate(endpoint.Version, endpoint.Id, b.latency)
 	}
 	b.span.End(outcome)

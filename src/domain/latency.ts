@@ -20,6 +20,9 @@ export const latencyBuckets = 80;
 export const noLatency: Latency = { first: 0, counts: [] };
 export const noTally: CallTally = { calls: 0, errors: 0, latency: noLatency };
 
+/** Callers report only the response bodies that last so long. */
+export const bodyUsMin = 50_000;
+
 const baseUs = 100;
 const bucketsPerDoubling = 4;
 

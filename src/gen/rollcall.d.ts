@@ -23612,6 +23612,12 @@ export namespace rollcall {
             /** CallDigest reasons. */
             reasons?: (rollcall.v1.CallReasons.$Properties|null);
 
+            /** CallDigest bodies. */
+            bodies?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
+            /** CallDigest cancelledStreams. */
+            cancelledStreams: number;
+
             /**
              * Creates a new CallDigest instance using the specified properties.
              * @param [properties] Properties to set
@@ -23676,6 +23682,12 @@ export namespace rollcall {
 
                 /** CallDigest reasons */
                 reasons?: (rollcall.v1.CallReasons.$Properties|null);
+
+                /** CallDigest bodies */
+                bodies?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
+                /** CallDigest cancelledStreams */
+                cancelledStreams?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

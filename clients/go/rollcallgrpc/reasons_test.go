@@ -26,9 +26,11 @@ import (
 	"rollcall.example/rollcall/internal/pb"
 )
 
-func expectReason(n *Network, reason string) {
+func expectReason(n *Network, reason string) *pb.CallDigest {
 	n.T.Helper()
-	ExpectReason(n.T, Receive[pb.ReportCallsRequest](n.Accept(pb.MethodReportCalls)), reason)
+	report := Receive[pb.ReportCallsRequest](n.Accept(pb.MethodReportCalls))
+	ExpectReason(n.T, report, reason)
+	return report.Digests[0]
 }
 
 func TestReasonsOfCodes(t *testing.T) {
@@ -57,7 +59,7 @@ func TestCanceledStreamHasNoReason(t *testing.T) {
 		Check(t, err)
 		n.Accept(method).Send(&pb.Endpoint{})
 		cancel()
-		expectReason(n, "")
+		Equal(t, expectReason(n, "").CancelledStreams, 1)
 	})
 }
 
@@ -77,7 +79,11 @@ func TestReasonsOfSituations(t *testing.T) {
 			}
 			for _, mode := range modes {
 				t.Run(vector.Situation+"/"+protocol+"/"+mode, func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { expectReason(callIn(t, vector.Situation, protocol, mode), reason) })
+					synctest.Test(t, func(t *testing.T) {
+						digest := expectReason(callIn(t, vector.Situation, protocol, mode), reason)
+						Equal(t, digest.CancelledStreams == 1, vector.Counts == "cancelled_streams")
+						Equal(t, digest.Bodies != nil, vector.Counts == "bodies")
+					})
 				})
 			}
 		}
@@ -116,6 +122,8 @@ func callIn(t *testing.T, situation, protocol, mode string) *Network {
 		instance = serveBadly(t, protocol, func(begin, _ func()) { begin() })
 	case "event-stream-cancelled":
 		instance = serveBadly(t, protocol, func(begin, _ func()) { begin(); synctest.Wait(); cancel() })
+	case "event-stream-complete":
+		instance = serveBadly(t, protocol, func(begin, _ func()) { begin(); time.Sleep(100 * time.Millisecond) })
 	case "no-response-in-time":
 		instance = serveBadly(t, protocol, func(_, _ func()) {})
 	case "cancelled-early":
@@ -164,11 +172,11 @@ func callIn(t *testing.T, situation, protocol, mode string) *Network {
 	})
 	Check(t, n.Accept(pb.MethodFollow).SendMsg(answer))
 	_, err = result()
-	Equal(t, err != nil, true)
+	Equal(t, err == nil, situation == "event-stream-complete")
 	return n
 }
 
-// serveBadly starts an instance that never completes a response. Its script may begin one, and stop the server.
+// serveBadly starts an instance whose script may begin a response, and stop the server.
 func serveBadly(t *testing.T, protocol string, script func(begin, stop func())) *bufconn.Listener {
 	listener := bufconn.Listen(1 << 16)
 	if protocol == "http" {
@@ -178,7 +186,9 @@ func serveBadly(t *testing.T, protocol string, script func(begin, stop func())) 
 				w.Header().Set("Content-Type", "Text/Event-Stream; charset=utf-8")
 			}
 			script(w.(http.Flusher).Flush, func() { server.Close() })
-			<-r.Context().Done()
+			if !strings.HasSuffix(r.URL.Path, "complete") {
+				<-r.Context().Done()
+			}
 		})
 		go server.Serve(listener)
 		t.Cleanup(func() { server.Close() })

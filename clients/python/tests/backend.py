@@ -4,6 +4,7 @@ import socket
 import ssl
 import struct
 import threading
+import time
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import unquote
@@ -57,6 +58,9 @@ class _Handler(BaseHTTPRequestHandler):
         self.send_header(*(("Transfer-Encoding", "chunked") if "chunked" in how else ("Content-Length", "9")))
         self.end_headers()
         self.wfile.write(b"123456789" if how == "complete" else b"2\r\nab\r\n")
+        if "slow" in how:
+            time.sleep(0.3)
+            self.wfile.write(b"0\r\n\r\n" if "chunked" in how else b"89")
         if "endless" in how:
             with suppress(ConnectionError):
                 self.rfile.read()

@@ -26,7 +26,7 @@ from rollcall_client._reasons import reason_of_error
 
 # The library makes no gRPC calls to instances, so that table does not apply.
 VECTORS = json.loads((Path(__file__).parents[3] / "test/golden/call-reasons.json").read_text())
-SITUATIONS = {each["situation"]: each["reason"] for each in VECTORS["situations"]}
+SITUATIONS = {each["situation"]: each.get("counts", each["reason"]) for each in VECTORS["situations"]}
 AUTHORITY = trustme.CA()
 
 
@@ -50,7 +50,7 @@ def tls_port(stack: ExitStack, certificate: trustme.LeafCert) -> int:
     return backend.server_port
 
 
-def reasons(client: Client) -> dict[str, int]:
+def reasons(client: Client, with_bodies: bool = False) -> dict[str, int]:
     """Takes the reasons of the only digest, and checks that they divide its counts."""
     report = report_of(("", "web", feed.take_counts()) for feed in client._core.engine().follower.feeds.values())
     (digest,) = (each for each in report.digests if each.calls)
@@ -62,7 +62,9 @@ def reasons(client: Client) -> dict[str, int]:
     assert digest.calls == digest.errors + sum(digest.latency.counts)
     for name in counts.keys() - {"no_instance"}:
         assert sum(getattr(each.reasons, name) for each in report.instances) == counts[name]
-    return counts
+    if digest.cancelled_streams:
+        return counts | {"cancelled_streams": digest.cancelled_streams}
+    return counts | ({"bodies": sum(digest.bodies.counts)} if with_bodies else {})
 
 
 def test_statuses(client: Client, cluster: Cluster, backend: Backend, connect: Connect) -> None:
@@ -76,7 +78,16 @@ def test_statuses(client: Client, cluster: Cluster, backend: Backend, connect: C
         assert reasons(client) == expected, vector
 
 
-@pytest.mark.parametrize("situation", sorted(SITUATIONS.keys() - {"cancelled-early", "event-stream-cancelled"}))
+@pytest.mark.parametrize("path", ["slow-event-stream", "slow-chunked"])
+def test_slow_bodies(client: Client, cluster: Cluster, backend: Backend, connect: Connect, path: str) -> None:
+    serve(cluster, backend.server_port)
+    connect()("GET", f"http://web/body/{path}")
+    assert reasons(client, with_bodies=True) == {SITUATIONS["event-stream-complete"]: 1}
+
+
+@pytest.mark.parametrize(
+    "situation", sorted(SITUATIONS.keys() - {"cancelled-early", "event-stream-cancelled", "event-stream-complete"})
+)
 def test_situations(
     client: Client,
     cluster: Cluster,
@@ -145,7 +156,7 @@ def test_cancellations(
     ("path", "reads", "expected"),
     [
         ("endless", True, {"abandoned": 1}),
-        ("endless-event-stream", True, {}),
+        ("endless-event-stream", True, {SITUATIONS["event-stream-cancelled"]: 1}),
         ("endless", False, {}),
         ("complete", True, {}),
     ],

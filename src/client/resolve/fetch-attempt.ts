@@ -136,11 +136,13 @@ export function report(server: PickedEndpoint, call: FetchCall, attempt: Attempt
   // This neither locks nor reads the stream.
   const stream = body as unknown as Readable;
   finished(stream, (error) => {
-    if (!error) return;
+    if (!error) return server.bodyEnded?.(false);
     const { code } = causeOf(error);
     if (signal?.aborted === true || code === 'UND_ERR_BODY_TIMEOUT') {
       // A signal also aborts a body that nobody reads, even a complete one.
-      if ((!isEndless || isOfInstance(error, call)) && Readable.isDisturbed(stream)) server.bodyAbandoned?.();
+      if (!Readable.isDisturbed(stream)) return;
+      if (isEndless && !isOfInstance(error, call)) server.bodyEnded?.(true);
+      else server.bodyAbandoned?.();
     } else if (code !== 'UND_ERR_DESTROYED' && isOfInstance(error, call)) server.bodyFailed?.();
   });
 }

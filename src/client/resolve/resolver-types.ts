@@ -95,6 +95,11 @@ export interface PickedEndpoint extends ResolvedEndpoint {
    */
   readonly bodyAbandoned?: () => void;
   /**
+   * Counts how long the body of a successful call has lasted, after `done`.
+   * @internal
+   */
+  readonly bodyEnded?: (isCancelledStream: boolean) => void;
+  /**
    * The call is tried again, after `done`.
    * @internal
    */

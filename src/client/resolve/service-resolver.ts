@@ -172,6 +172,10 @@ export class ServiceResolver {
     const bodyAbandoned = (): void => {
       if (isSuccess) this.#meter?.abandon(latencyMs ?? 0, picked.version, id);
     };
+    const bodyEnded = (isCancelledStream: boolean): void => {
+      const bodyMs = clock.monotonicMs() - startMs - (latencyMs ?? 0);
+      if (isSuccess) this.#meter?.bodyEnded(bodyMs, picked.version, isCancelledStream);
+    };
     const retried = (): void => {
       if (isError) this.retried(picked);
     };
@@ -195,7 +199,17 @@ export class ServiceResolver {
     };
     const cut =
       picked.cluster === undefined || this.#options.cluster ? undefined : this.#clusters.signalOf(picked.cluster);
-    const endpoint = { done, measured, responded, bodyFailed, bodyAbandoned, retried, ...picked, ...tls?.pickFields };
+    const endpoint = {
+      done,
+      measured,
+      responded,
+      bodyFailed,
+      bodyAbandoned,
+      bodyEnded,
+      retried,
+      ...picked,
+      ...tls?.pickFields,
+    };
     return cut === undefined ? endpoint : { cut, ...endpoint };
   }
 

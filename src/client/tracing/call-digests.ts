@@ -36,7 +36,12 @@ export function detailedDigests(services: readonly MeteredService[]): Digests {
     called.sort((a, b) => b.counter.errors - a.counter.errors || b.slowness - a.slowness);
   }
   return {
-    digests: totals.map(({ name, total }) => ({ ...detailsOf(total), ...name, ...countsOf(total) })),
+    digests: totals.map(({ name, total }) => ({
+      ...detailsOf(total),
+      ...bodiesOf(total),
+      ...name,
+      ...countsOf(total),
+    })),
     instances: called.slice(0, reportedInstancesMax).map(({ counter, digest, id }) => {
       const { calls, clientErrors, errors } = counter;
       return { digest, id, calls, errors, clientErrors, ...detailsOf(counter) };
@@ -76,6 +81,10 @@ function totalOf({ counters }: Group): CallCounter {
 
 function countsOf({ calls, clientErrors, errors, slowestUs, totalUs }: CallCounter) {
   return { calls, errors, clientErrors, totalUs, slowestUs };
+}
+
+function bodiesOf({ bodies: { counts, first }, cancelledStreams }: CallCounter) {
+  return { bodies: counts.length === 0 ? null : { first, counts: [...counts] }, cancelledStreams };
 }
 
 function detailsOf({ latency: { counts, first }, reasons }: CallCounter) {

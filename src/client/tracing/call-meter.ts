@@ -1,5 +1,5 @@
 import { type CallReason, type CallReasons, addReasons, noReasons } from '../../domain/call-reasons.ts';
-import { bucketOf, type Latency, latencyOf } from '../../domain/latency.ts';
+import { bodyUsMin, bucketOf, type Latency, latencyOf } from '../../domain/latency.ts';
 
 /** Versions of one service in a report. Calls to further ones count without a version. */
 const versionsMax = 16;
@@ -12,10 +12,16 @@ export class CallCounter {
   totalUs = 0;
   slowestUs = 0;
   reasons: Record<keyof CallReasons, number> | undefined;
+  cancelledStreams = 0;
   readonly #buckets = new Map<number, number>();
+  #bodies: Map<number, number> | undefined;
 
   get latency(): Latency {
     return latencyOf((bucket) => this.#buckets.get(bucket) ?? 0);
+  }
+
+  get bodies(): Latency {
+    return latencyOf((bucket) => this.#bodies?.get(bucket) ?? 0);
   }
 
   get meanUs(): number {
@@ -51,6 +57,10 @@ export class CallCounter {
     this.note('abandoned');
   }
 
+  addBodies(bucket: number, count: number): void {
+    (this.#bodies ??= new Map()).set(bucket, (this.#bodies.get(bucket) ?? 0) + count);
+  }
+
   /** The successes and client errors. */
   get #unspoiled(): number {
     return this.calls - this.errors - (this.reasons?.abandoned ?? 0);
@@ -68,6 +78,8 @@ export class CallCounter {
     this.totalUs += other.totalUs;
     this.slowestUs = Math.max(this.slowestUs, other.slowestUs);
     for (const [bucket, count] of other.#buckets) this.#addTo(bucket, count);
+    this.cancelledStreams += other.cancelledStreams;
+    for (const [bucket, count] of other.#bodies ?? []) this.addBodies(bucket, count);
   }
 
   #addTo(bucket: number, count: number): void {
@@ -131,6 +143,12 @@ export class CallMeter {
   /** The caller has given up on the body of a call that was added as a success. */
   abandon(durationMs: number, version: string, id: string): void {
     this.#counterOf(version, id).abandon(Math.round(durationMs * 1_000));
+  }
+
+  /** The body of a success has lasted so long. It counts only for the version. */
+  bodyEnded(durationMs: number, version: string, isCancelledStream: boolean): void {
+    if (isCancelledStream) this.#counterOf(version, '').cancelledStreams += 1;
+    if (durationMs * 1_000 >= bodyUsMin) this.#counterOf(version, '').addBodies(bucketOf(durationMs * 1_000), 1);
   }
 
   #counterOf(version: string, id: string): CallCounter {

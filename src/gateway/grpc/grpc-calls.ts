@@ -128,6 +128,7 @@ export class GrpcCalls {
         load: load === undefined ? undefined : parseLoad(Buffer.from(String(load), 'base64')),
         ...outcomeOf(response, call.signal.aborted, isLate()),
       });
+      if (call.signal.aborted && response.trailers === undefined) server.bodyEnded?.(true);
     });
     request.sendTo(stream);
     await Promise.race([response.begun, response.ended]);

@@ -194,7 +194,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#failed === undefined) return;
     this.#end(this.#failed);
     // A broken body is an error by now, and stays one.
-    if (!hasEnded && !this.#isEventStream) server.bodyAbandoned?.();
+    if (hasEnded || this.#isEventStream) server.bodyEnded?.(!hasEnded);
+    else server.bodyAbandoned?.();
     resolve('answered');
   };
 

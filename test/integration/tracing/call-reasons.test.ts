@@ -23,7 +23,7 @@ import { paceTime } from '../../kit/support/paced-time.ts';
 const vectors = JSON.parse(readFileSync(new URL('../../golden/call-reasons.json', import.meta.url), 'utf8')) as {
   readonly http: { status: number; reason: string }[];
   readonly grpc: { status: number; reason: string }[];
-  readonly situations: { situation: string; reason: string }[];
+  readonly situations: { situation: string; reason: string; counts?: string }[];
 };
 const [root, foreign] = [await newRoot('root'), await newRoot('foreign')];
 const own = await certificateOf(root, 'shop');
@@ -54,6 +54,7 @@ function backend(protocol: Protocol): Server {
     return (server as ReturnType<typeof createServer>).on('request', ({ url = '' }, response) => {
       if (url.startsWith('/event-stream')) response.setHeader('content-type', 'Text/Event-Stream; charset=utf-8');
       if (Number(url.slice(1))) response.writeHead(Number(url.slice(1))).end();
+      else if (url.endsWith('complete')) response.write('part', () => setTimeout(() => response.end(), 500));
       else fail(url.slice(1), (sent) => response.write('part', sent));
     });
   }
@@ -179,11 +180,11 @@ describe.each<[string, Protocol]>([
     expect(await reported(member, calls.length)).toEqual(countsOf(...calls.map(({ reason }) => reason)));
   });
 
-  it.each([
+  it.each<(typeof vectors.situations)[number]>([
     ...vectors.situations.filter(({ situation }) => protocol === 'http' || !situation.startsWith('event-stream')),
     { situation: 'wrong-identity', reason: 'tls' },
     { situation: 'reset', reason: 'no_connection' },
-  ])('reports $situation as $reason', async ({ reason, situation }) => {
+  ])('reports $situation as $reason', async ({ counts, reason, situation }) => {
     // After a pause of the process, the cancellation would be a timeout.
     if (situation === 'cancelled-early') paceTime();
     const server = backend(protocol);
@@ -205,6 +206,11 @@ describe.each<[string, Protocol]>([
     // To the gateway, a caller's timeout looks like a cancellation.
     const given = via === 'gateway' && situation.startsWith('event-stream') ? '' : reason;
     expect(await reported(member, 1)).toEqual(countsOf(isHidden ? 'no_connection' : isLate ? 'timeout' : given));
+    const isCancelled = counts === 'cancelled_streams' || given !== reason;
+    await until(() => counts !== 'bodies' || member.digests.some(({ bodies }) => bodies?.counts?.join() === '1'));
+    await until(
+      () => member.digests.filter(({ cancelledStreams }) => cancelledStreams === 1).length === Number(isCancelled),
+    );
   });
 
   it('reports the errors that were retried', async () => {
@@ -218,6 +224,24 @@ describe.each<[string, Protocol]>([
   });
 });
 
+function grpcRequest(port: number | undefined, path: string, headers = {}) {
+  const session = connect(`http://127.0.0.1:${port}`);
+  cleanUp(() => session.destroy());
+  const head = { ':method': 'POST', ':authority': 'web', ':path': `/test/${path}`, 'content-type': 'application/grpc' };
+  return session.on('error', () => undefined).request({ ...head, ...headers });
+}
+
+it('the gateway reports a cancelled gRPC stream', async () => {
+  const member = await RuleMember.start({ protocol: 'grpc', ports: [await listen(backend('grpc'))] });
+  const { close, port } = await callerOf('gateway', 'grpc', member);
+  const stream = grpcRequest(port, 'event-stream-cancelled');
+  await once(stream, 'response');
+  stream.close(constants.NGHTTP2_CANCEL);
+  await close();
+  expect(await reported(member, 1)).toEqual(countsOf(''));
+  expect(member.digests.filter(({ cancelledStreams }) => cancelledStreams === 1)).toHaveLength(1);
+});
+
 it.each([
   ['1n', 'timeout'],
   ['1H', 'abandoned'],
@@ -226,10 +250,7 @@ it.each([
   const server = backend('grpc');
   const member = await RuleMember.start({ protocol: 'grpc', ports: [await listen(server)] });
   const { close, port } = await callerOf('gateway', 'grpc', member);
-  const session = connect(`http://127.0.0.1:${port}`);
-  cleanUp(() => session.destroy());
-  const head = { ':method': 'POST', ':authority': 'web', ':path': '/test/hang', 'content-type': 'application/grpc' };
-  const stream = session.on('error', () => undefined).request({ ...head, 'grpc-timeout': timeout });
+  const stream = grpcRequest(port, 'hang', { 'grpc-timeout': timeout });
   await once(server, 'hang');
   stream.close(constants.NGHTTP2_CANCEL);
   await close();

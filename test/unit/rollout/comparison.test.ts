@@ -65,7 +65,7 @@ function side(mean: number, { errors = 0, medianMs = 20, rejected = 0 }: Version
   );
   const [served, failed] = [timed.counts.reduce((sum, each) => sum + each, 0), poisson(mean * errors)];
   const clientErrors = Math.min(served, rejected === 1 ? served : poisson(served * rejected));
-  return { calls: served + failed, errors: failed, clientErrors, warmingCalls: 0, latency: timed };
+  return { ...noSide, calls: served + failed, errors: failed, clientErrors, latency: timed };
 }
 
 const failing = (own: Side, count: number) => ({ ...own, calls: own.calls + count, errors: own.errors + count });

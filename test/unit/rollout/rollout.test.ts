@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Shop } from './shop.ts';
+import { type Behaviour, Shop } from './shop.ts';
 
 const quickly = 'rollout web v2 --step-time 10s --min-calls 20';
 const usual = () => Shop.start('v1', 'v1', 'v1', 'v2');
@@ -100,6 +100,21 @@ describe('a rollout', () => {
     ]);
     await shop.client.deregister({ service: 'web', id: 'web-5' });
     expect((await shop.run('rollout web v2')).code).toBe(0);
+  });
+
+  it.each<[Behaviour, Behaviour, string]>([
+    [{}, { cancelled: 0.2 }, 'callers cancelled the streams of 20% of its calls, and of 0% in the other'],
+    [{}, { bodyMs: 5_000 }, '100% of its response bodies took over 3.2 s, and only 0% took over 0.8 s in the other'],
+    [{ bodyMs: 300, cancelled: 1 }, { bodyMs: 4_000, cancelled: 1 }, 'of its response bodies took over 3.2 s'],
+    [{ bodyMs: 45, cancelled: 0.9 }, { bodyMs: 150, cancelled: 1 }, ''],
+    [{ bodyMs: 10_000 }, { bodyMs: 30_000 }, ''],
+    [{ bodyMs: 500_000, cancelled: 1 }, {}, ''],
+  ])('compares the bodies %j with those of a canary, %j', async (v1, v2, reason) => {
+    const shop = await Shop.start('v1', 'v2');
+    Object.assign(shop.versions, { v1, v2 });
+    const { code, text } = await shop.run('rollout web v2 --max-wait 1m');
+    expect(text).toContain(reason);
+    expect([code === 0, await shop.route()]).toEqual(reason ? [false, 'v2=5'] : [true, 'v2=100']);
   });
 
   it('goes on once a long warm-up has been shortened', async () => {

@@ -1,15 +1,18 @@
 import { runCli } from '../../../src/cli/program.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
-import { bucketOf } from '../../../src/domain/latency.ts';
+import { bucketOf, noLatency } from '../../../src/domain/latency.ts';
 import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
 import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 import { VirtualCluster } from '../../kit/support/client/virtual-cluster.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 
-interface Behaviour {
+export interface Behaviour {
   readonly errors?: number;
   readonly rejected?: number;
   readonly ms?: number;
+  readonly bodyMs?: number;
+  /** The part of the calls whose event stream the caller cancels. */
+  readonly cancelled?: number;
   /** Callers avoid the instance, and give it only this many calls. */
   readonly calls?: number;
 }
@@ -85,7 +88,9 @@ export class Shop {
       const { endpoints = [] } = (await this.client.resolve('web').catch(() => undefined)) ?? {};
       const digests = endpoints.flatMap(({ id, priority, share, version }): CallDigest[] => {
         const {
+          bodyMs,
           calls: own,
+          cancelled = 0,
           errors: errorRate = 0,
           ms = 10,
           rejected = 0,
@@ -99,7 +104,12 @@ export class Shop {
           latency: { first: bucketOf(ms * 1_000), counts: [calls - errors] },
         };
         const instances = [{ id, ...tally }];
-        return calls === 0 ? [] : [{ target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, ...tally }];
+        const ends = {
+          bodies: bodyMs ? { first: bucketOf(bodyMs * 1_000), counts: [calls] } : noLatency,
+          cancelledStreams: Math.round(calls * cancelled),
+        };
+        const digest = { target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, ...tally, ...ends };
+        return calls === 0 ? [] : [digest];
       });
       const follower = [...this.cluster.services].find(([id]) => id !== this.cluster.leader)?.[1];
       const caller = { actor: this.reporter, origin: 'shop:1' };

@@ -20,13 +20,47 @@ func bucketOf(duration time.Duration) int {
 	return min(int(bucketsPerDoubling*doublings), bucketCount-1)
 }
 
+type histogram [bucketCount]uint32
+
+func (h *histogram) add(other *histogram) {
+	for i, count := range other {
+		h[i] += count
+	}
+}
+
+func (h *histogram) message() *pb.LatencyBuckets {
+	if h == nil {
+		return nil
+	}
+	first := slices.IndexFunc(h[:], func(count uint32) bool { return count > 0 })
+	if first < 0 {
+		return nil
+	}
+	end := bucketCount
+	for h[end-1] == 0 {
+		end--
+	}
+	return &pb.LatencyBuckets{First: uint32(first), Counts: h[first:end]}
+}
+
 type counter struct {
 	calls, errors  uint32
 	clientErrors   uint32 // Among the successful calls.
 	reasons        [reasonCount]uint32
 	retried        uint32
 	total, slowest time.Duration
-	buckets        [bucketCount]uint32 // Only successful calls.
+	buckets        histogram // Only successful calls.
+
+	// Only the counter of a whole version has these.
+	bodies           *histogram
+	cancelledStreams uint32
+}
+
+func (c *counter) ownBodies() *histogram {
+	if c.bodies == nil {
+		c.bodies = &histogram{}
+	}
+	return c.bodies
 }
 
 func (c *counter) add(other *counter) {
@@ -39,8 +73,10 @@ func (c *counter) add(other *counter) {
 	}
 	c.total += other.total
 	c.slowest = max(c.slowest, other.slowest)
-	for i, count := range other.buckets {
-		c.buckets[i] += count
+	c.buckets.add(&other.buckets)
+	c.cancelledStreams += other.cancelledStreams
+	if other.bodies != nil {
+		c.ownBodies().add(other.bodies)
 	}
 }
 
@@ -58,16 +94,4 @@ func (c *counter) reconcile() {
 	for ; outcomes > c.calls; outcomes-- {
 		c.buckets[slices.Index(c.buckets[:], slices.Max(c.buckets[:]))]--
 	}
-}
-
-func (c *counter) latency() *pb.LatencyBuckets {
-	first := slices.IndexFunc(c.buckets[:], func(count uint32) bool { return count > 0 })
-	if first < 0 {
-		return nil
-	}
-	end := bucketCount
-	for c.buckets[end-1] == 0 {
-		end--
-	}
-	return &pb.LatencyBuckets{First: uint32(first), Counts: c.buckets[first:end]}
 }

@@ -14,6 +14,7 @@ const (
 	maxInstances = 1000
 	// A meter has more than a report, so that it rarely sorts them.
 	maxCounters = 2 * maxInstances
+	minBody     = 50 * time.Millisecond // As in the message CallDigest.
 )
 
 // Meter counts the calls of one query since the last report. Its zero value is ready for concurrent use.
@@ -80,6 +81,22 @@ func (m *Meter) AbandonLate(version, id string, duration time.Duration) {
 		c.reasons[Abandoned]++
 	} else {
 		c.count(duration, Abandoned)
+	}
+}
+
+// BodyEnded counts how long the body of a success has lasted.
+func (m *Meter) BodyEnded(version string, duration time.Duration, isCancelledStream bool) {
+	if duration < minBody && !isCancelledStream {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.group(version).of("")
+	if isCancelledStream {
+		c.cancelledStreams++
+	}
+	if duration >= minBody {
+		c.ownBodies()[bucketOf(duration)]++
 	}
 }
 

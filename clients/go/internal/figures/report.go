@@ -50,23 +50,25 @@ func (r Report) Request() *pb.ReportCallsRequest {
 					Calls:        c.calls,
 					Errors:       c.errors,
 					ClientErrors: c.clientErrors,
-					Latency:      c.latency(),
+					Latency:      c.buckets.message(),
 					Reasons:      c.callReasons(),
 				})
 			}
 		}
 		sum := g.sum()
 		request.Digests = append(request.Digests, &pb.CallDigest{
-			Namespace:    key.namespace,
-			Service:      key.service,
-			Version:      key.version,
-			Calls:        sum.calls,
-			Errors:       sum.errors,
-			ClientErrors: sum.clientErrors,
-			TotalUs:      uint64(sum.total.Microseconds()),
-			SlowestUs:    uint64(sum.slowest.Microseconds()),
-			Latency:      sum.latency(),
-			Reasons:      sum.callReasons(),
+			Namespace:        key.namespace,
+			Service:          key.service,
+			Version:          key.version,
+			Calls:            sum.calls,
+			Errors:           sum.errors,
+			ClientErrors:     sum.clientErrors,
+			TotalUs:          uint64(sum.total.Microseconds()),
+			SlowestUs:        uint64(sum.slowest.Microseconds()),
+			Latency:          sum.buckets.message(),
+			Reasons:          sum.callReasons(),
+			Bodies:           sum.bodies.message(),
+			CancelledStreams: sum.cancelledStreams,
 		})
 	}
 	return request

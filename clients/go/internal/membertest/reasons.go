@@ -15,8 +15,8 @@ import (
 // ReasonVectors is test/golden/call-reasons.json.
 type ReasonVectors struct {
 	HTTP, GRPC, Situations []struct {
-		Status            int
-		Situation, Reason string
+		Status                    int
+		Situation, Reason, Counts string
 	}
 }
 

@@ -4156,20 +4156,22 @@ func (x *ReportHealthResponse) GetTtlMs() uint64 {
 }
 
 type CallDigest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	Calls         uint32                 `protobuf:"varint,3,opt,name=calls,proto3" json:"calls,omitempty"`
-	Errors        uint32                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"`
-	TotalUs       uint64                 `protobuf:"varint,5,opt,name=total_us,json=totalUs,proto3" json:"total_us,omitempty"`
-	SlowestUs     uint64                 `protobuf:"varint,6,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
-	Version       string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
-	Latency       *LatencyBuckets        `protobuf:"bytes,8,opt,name=latency,proto3" json:"latency,omitempty"`
-	ClientErrors  uint32                 `protobuf:"varint,9,opt,name=client_errors,json=clientErrors,proto3" json:"client_errors,omitempty"`
-	ByKey         bool                   `protobuf:"varint,10,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
-	Reasons       *CallReasons           `protobuf:"bytes,11,opt,name=reasons,proto3" json:"reasons,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Namespace        string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service          string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Calls            uint32                 `protobuf:"varint,3,opt,name=calls,proto3" json:"calls,omitempty"`
+	Errors           uint32                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"`
+	TotalUs          uint64                 `protobuf:"varint,5,opt,name=total_us,json=totalUs,proto3" json:"total_us,omitempty"`
+	SlowestUs        uint64                 `protobuf:"varint,6,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
+	Version          string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
+	Latency          *LatencyBuckets        `protobuf:"bytes,8,opt,name=latency,proto3" json:"latency,omitempty"`
+	ClientErrors     uint32                 `protobuf:"varint,9,opt,name=client_errors,json=clientErrors,proto3" json:"client_errors,omitempty"`
+	ByKey            bool                   `protobuf:"varint,10,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
+	Reasons          *CallReasons           `protobuf:"bytes,11,opt,name=reasons,proto3" json:"reasons,omitempty"`
+	Bodies           *LatencyBuckets        `protobuf:"bytes,12,opt,name=bodies,proto3" json:"bodies,omitempty"`
+	CancelledStreams uint32                 `protobuf:"varint,13,opt,name=cancelled_streams,json=cancelledStreams,proto3" json:"cancelled_streams,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CallDigest) Reset() {
@@ -4277,6 +4279,20 @@ func (x *CallDigest) GetReasons() *CallReasons {
 		return x.Reasons
 	}
 	return nil
+}
+
+func (x *CallDigest) GetBodies() *LatencyBuckets {
+	if x != nil {
+		return x.Bodies
+	}
+	return nil
+}
+
+func (x *CallDigest) GetCancelledStreams() uint32 {
+	if x != nil {
+		return x.CancelledStreams
+	}
+	return 0
 }
 
 type CallReasons struct {
@@ -6532,7 +6548,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\afailing\x18\x02 \x01(\bR\afailing\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"-\n" +
 	"\x14ReportHealthResponse\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xf9\x02\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xe1\x03\n" +
 	"\n" +
 	"CallDigest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
@@ -6547,7 +6563,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\rclient_errors\x18\t \x01(\rR\fclientErrors\x12\x15\n" +
 	"\x06by_key\x18\n" +
 	" \x01(\bR\x05byKey\x128\n" +
-	"\areasons\x18\v \x01(\v2\x1e.rollcall.goclient.CallReasonsR\areasons\"\xac\x02\n" +
+	"\areasons\x18\v \x01(\v2\x1e.rollcall.goclient.CallReasonsR\areasons\x129\n" +
+	"\x06bodies\x18\f \x01(\v2!.rollcall.goclient.LatencyBucketsR\x06bodies\x12+\n" +
+	"\x11cancelled_streams\x18\r \x01(\rR\x10cancelledStreams\"\xac\x02\n" +
 	"\vCallReasons\x12\x1f\n" +
 	"\vno_instance\x18\x01 \x01(\x04R\n" +
 	"noInstance\x12#\n" +
@@ -6953,81 +6971,82 @@ var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
 	90,  // 65: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
 	58,  // 66: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
 	57,  // 67: rollcall.goclient.CallDigest.reasons:type_name -> rollcall.goclient.CallReasons
-	58,  // 68: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
-	57,  // 69: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
-	56,  // 70: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
-	59,  // 71: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
-	64,  // 72: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
-	6,   // 73: rollcall.goclient.MapArrow.security:type_name -> rollcall.goclient.EdgeSecurity
-	57,  // 74: rollcall.goclient.MapArrow.reasons:type_name -> rollcall.goclient.CallReasons
-	85,  // 75: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	63,  // 76: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
-	67,  // 77: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
-	67,  // 78: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
-	85,  // 79: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	68,  // 80: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
-	70,  // 81: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
-	71,  // 82: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
-	71,  // 83: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
-	71,  // 84: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
-	57,  // 85: rollcall.goclient.RecentFigures.reasons:type_name -> rollcall.goclient.CallReasons
-	83,  // 86: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	88,  // 87: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
-	88,  // 88: rollcall.goclient.ZoneSummary.drain:type_name -> rollcall.goclient.Drain
-	85,  // 89: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	73,  // 90: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
-	74,  // 91: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
-	83,  // 92: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	85,  // 93: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	77,  // 94: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
-	87,  // 95: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
-	88,  // 96: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
-	88,  // 97: rollcall.goclient.SearchInstancesResponse.zone_drain:type_name -> rollcall.goclient.Drain
-	83,  // 98: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	88,  // 99: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
-	85,  // 100: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	80,  // 101: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
-	7,   // 102: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	10,  // 103: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	15,  // 104: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	24,  // 105: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	26,  // 106: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	40,  // 107: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	42,  // 108: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	31,  // 109: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
-	45,  // 110: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	47,  // 111: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	50,  // 112: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	54,  // 113: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	60,  // 114: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	62,  // 115: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	66,  // 116: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
-	72,  // 117: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
-	76,  // 118: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
-	79,  // 119: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
-	9,   // 120: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	12,  // 121: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	19,  // 122: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	25,  // 123: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	27,  // 124: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	41,  // 125: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	44,  // 126: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	32,  // 127: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
-	46,  // 128: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	49,  // 129: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	53,  // 130: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	55,  // 131: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	61,  // 132: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	65,  // 133: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	69,  // 134: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
-	75,  // 135: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
-	78,  // 136: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
-	81,  // 137: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
-	120, // [120:138] is the sub-list for method output_type
-	102, // [102:120] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	58,  // 68: rollcall.goclient.CallDigest.bodies:type_name -> rollcall.goclient.LatencyBuckets
+	58,  // 69: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	57,  // 70: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
+	56,  // 71: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
+	59,  // 72: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
+	64,  // 73: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
+	6,   // 74: rollcall.goclient.MapArrow.security:type_name -> rollcall.goclient.EdgeSecurity
+	57,  // 75: rollcall.goclient.MapArrow.reasons:type_name -> rollcall.goclient.CallReasons
+	85,  // 76: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	63,  // 77: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
+	67,  // 78: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
+	67,  // 79: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
+	85,  // 80: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	68,  // 81: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
+	70,  // 82: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
+	71,  // 83: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
+	71,  // 84: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
+	71,  // 85: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
+	57,  // 86: rollcall.goclient.RecentFigures.reasons:type_name -> rollcall.goclient.CallReasons
+	83,  // 87: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	88,  // 88: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
+	88,  // 89: rollcall.goclient.ZoneSummary.drain:type_name -> rollcall.goclient.Drain
+	85,  // 90: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	73,  // 91: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	74,  // 92: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	83,  // 93: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	85,  // 94: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	77,  // 95: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	87,  // 96: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	88,  // 97: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
+	88,  // 98: rollcall.goclient.SearchInstancesResponse.zone_drain:type_name -> rollcall.goclient.Drain
+	83,  // 99: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	88,  // 100: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	85,  // 101: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	80,  // 102: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	7,   // 103: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	10,  // 104: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	15,  // 105: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	24,  // 106: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	26,  // 107: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	40,  // 108: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	42,  // 109: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	31,  // 110: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
+	45,  // 111: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	47,  // 112: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	50,  // 113: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	54,  // 114: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	60,  // 115: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	62,  // 116: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	66,  // 117: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	72,  // 118: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	76,  // 119: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	79,  // 120: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	9,   // 121: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	12,  // 122: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	19,  // 123: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	25,  // 124: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	27,  // 125: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	41,  // 126: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	44,  // 127: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	32,  // 128: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
+	46,  // 129: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	49,  // 130: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	53,  // 131: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	55,  // 132: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	61,  // 133: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	65,  // 134: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	69,  // 135: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	75,  // 136: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	78,  // 137: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	81,  // 138: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	121, // [121:139] is the sub-list for method output_type
+	103, // [103:121] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }

@@ -1,5 +1,6 @@
 """The state of one followed service, which the program's threads share with the background thread."""
 
+from collections import deque
 from collections.abc import Sequence
 
 from . import _limits as limits
@@ -25,6 +26,7 @@ class Feed:
         self.used = monotonic()
         self._identity = config.identity
         self._mutex = mutex()
+        self._bodies: deque[tuple[str, float, bool]] = deque(maxlen=limits.BODIES_MAX)
         self._balancer = Balancer(
             selects_role=bool(query.tags or query.metadata), zone=config.zone, pass_over_slow=config.pass_over_slow
         )
@@ -110,8 +112,15 @@ class Feed:
         with self._mutex:
             self._meter.abandon_late(target.version, target.id, us)
 
+    def body_ended(self, target: Target, seconds: float, is_cancelled_stream: bool) -> None:
+        # The garbage collector may close a response while this thread holds the mutex.
+        if is_cancelled_stream or seconds >= limits.BODY_MIN:
+            self._bodies.append((target.version, seconds, is_cancelled_stream))
+
     def take_counts(self) -> dict[str, Group]:
         with self._mutex:
+            for _ in range(len(self._bodies)):
+                self._meter.body_ended(*self._bodies.popleft())
             return self._meter.take()
 
 

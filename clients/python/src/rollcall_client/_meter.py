@@ -1,7 +1,7 @@
 """The counts of calls by version and instance. They have no clock, lock or I/O."""
 
-from collections import defaultdict
-from collections.abc import Iterable
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from math import log2
 
@@ -28,6 +28,8 @@ class Counts:
     slowest_us: int = 0
     buckets: defaultdict[int, int] = field(default_factory=lambda: defaultdict(int))  # Only successful calls.
     reasons: defaultdict[str, int] = field(default_factory=lambda: defaultdict(int))  # By field of CallReasons.
+    bodies: Counter[int] = field(default_factory=Counter)
+    cancelled_streams: int = 0
 
     @property
     def mean_us(self) -> float:
@@ -43,6 +45,8 @@ class Counts:
             self.buckets[bucket] += count
         for reason, count in other.reasons.items():
             self.reasons[reason] += count
+        self.bodies.update(other.bodies)
+        self.cancelled_streams += other.cancelled_streams
 
     def reconcile(self) -> None:
         """Fits in the errors of calls that an earlier report has counted.
@@ -54,12 +58,13 @@ class Counts:
         for _ in range(sum(self.buckets.values()) + self.errors - self.calls):
             self.buckets[max(self.buckets, key=self.buckets.__getitem__)] -= 1
 
-    def latency(self) -> wire.LatencyBuckets | None:
-        used = [bucket for bucket, count in self.buckets.items() if count]
-        if not used:
-            return None
-        counts = [self.buckets.get(bucket, 0) for bucket in range(min(used), max(used) + 1)]
-        return wire.LatencyBuckets(first=min(used), counts=counts)
+
+def _histogram(buckets: Mapping[int, int]) -> wire.LatencyBuckets | None:
+    used = [bucket for bucket, count in buckets.items() if count]
+    if not used:
+        return None
+    counts = [buckets.get(bucket, 0) for bucket in range(min(used), max(used) + 1)]
+    return wire.LatencyBuckets(first=min(used), counts=counts)
 
 
 class Group(dict[str, Counts]):
@@ -122,6 +127,13 @@ class Meter:
         else:
             self.count(version, id, us, "abandoned")
 
+    def body_ended(self, version: str, seconds: float, is_cancelled_stream: bool) -> None:
+        """Counts how long the body of a success has lasted."""
+        counts = self._group(version)[""]
+        counts.cancelled_streams += is_cancelled_stream
+        if seconds >= limits.BODY_MIN:
+            counts.bodies[bucket_of(round(seconds * 1e6))] += 1
+
     def take(self) -> dict[str, Group]:
         """By version. Never empty, so that a service without calls stays on the map."""
         taken, self._versions, self._instances = self._versions, {}, 0
@@ -165,7 +177,9 @@ def report_of(taken: Iterable[tuple[str, str, dict[str, Group]]]) -> wire.Report
             client_errors=total.client_errors,
             total_us=total.total_us,
             slowest_us=total.slowest_us,
-            latency=total.latency(),
+            latency=_histogram(total.buckets),
+            bodies=_histogram(total.bodies),
+            cancelled_streams=total.cancelled_streams,
             reasons=total.reasons or None,
         )
         for id, each in group.items():
@@ -176,7 +190,7 @@ def report_of(taken: Iterable[tuple[str, str, dict[str, Group]]]) -> wire.Report
                     calls=each.calls,
                     errors=each.errors,
                     client_errors=each.client_errors,
-                    latency=each.latency(),
+                    latency=_histogram(each.buckets),
                     reasons=each.reasons or None,
                 )
     return report

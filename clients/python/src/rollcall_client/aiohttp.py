@@ -123,5 +123,7 @@ def _watch_body(call: Call, response: aiohttp.ClientResponse) -> None:
             loop.call_soon_threadsafe(call.body_broke)
         elif has_given_up and not content.is_eof():
             loop.call_soon_threadsafe(call.body_abandoned, isinstance(error, asyncio.TimeoutError))
+        else:
+            call.body_closed()
 
     response.connection.add_callback(released)

@@ -195,9 +195,9 @@ def _watch_body(call: Call, response: requests.Response) -> None:
             if isinstance(error, urllib3.exceptions.ReadTimeoutError) or is_cancellation(error):
                 call.body_abandoned(not is_cancellation(error))
             raise
-        # urllib3 1.26 accepts a body that is shorter than its Content-Length.
-        if getattr(reference()._fp, "length", 0) and reference().closed:
-            call.body_broke()
+        if reference().closed:
+            # urllib3 1.26 accepts a body that is shorter than its Content-Length.
+            (call.body_broke if getattr(reference()._fp, "length", 0) else call.body_closed)()
 
     def shutdown() -> None:
         call.body_closed()

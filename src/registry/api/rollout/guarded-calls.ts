@@ -3,7 +3,7 @@ import type { Replica } from '../../../core/replica/types.ts';
 import { warmUpMarkOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { policyOf, policyTableName, warmUpMsOf } from '../../../core/state-machine/tables/policy-table.ts';
-import { latencyBuckets } from '../../../domain/latency.ts';
+import { latencyBuckets, noLatency, timedCalls } from '../../../domain/latency.ts';
 import { type Guard, guardLimits } from '../../../domain/routing/guarded-route.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import { fromPeer, sumOf, toPeer, without } from '../traffic/figures.ts';
@@ -93,7 +93,7 @@ export class GuardedCalls {
         reporters: sides.canary.calls > 0 ? [identity] : [],
         instances: version === guard.version ? instancesOf(digest, isWarming) : [],
       });
-      if (sum.canary.calls + sum.others.calls + sum.newer.calls <= callsMax) this.#services.set(target, sum);
+      if (sizeOf(sum.canary) + sizeOf(sum.others) + sizeOf(sum.newer) <= callsMax) this.#services.set(target, sum);
     }
   }
 
@@ -107,6 +107,8 @@ export class GuardedCalls {
     }
     const sideIn = (side: wire.PeerFigures | undefined): Side => ({
       warmingCalls: side?.warmingCalls ?? 0,
+      bodies: side?.bodies ?? noLatency,
+      cancelledStreams: side?.cancelledStreams ?? 0,
       ...fromPeer(side),
     });
     return taken.map((each) => ({
@@ -125,7 +127,12 @@ export function isNewer({ baseline, version: canary }: Guard, version: string): 
 }
 
 function wireSide(side: Side): wire.PeerFigures {
-  return { ...toPeer(side), warmingCalls: side.warmingCalls };
+  const { bodies, cancelledStreams, warmingCalls } = side;
+  return { ...toPeer(side), bodies, cancelledStreams, warmingCalls };
+}
+
+function sizeOf({ bodies, calls, cancelledStreams }: Side): number {
+  return calls + cancelledStreams + timedCalls(bodies);
 }
 
 export function addCalls(known: ServiceCalls | undefined, more: ServiceCalls): ServiceCalls {
@@ -171,12 +178,12 @@ function instancesOf({ instances = [] }: CallDigest, isWarming: InstanceTest): w
 
 /** Leaves out the calls to other clusters, and those that found no instance. */
 function sideOf(digest: CallDigest, isWarming: InstanceTest): Side {
-  const { instances = [], version } = digest;
+  const { bodies = noLatency, cancelledStreams = 0, instances = [], version } = digest;
   const warming = sumOf(instances.filter(isWarming));
   // Without a version, only an id shows that a call has reached an instance.
   const local =
     version === ''
       ? sumOf(instances.filter((each) => !isRemote(each)))
       : without(fromPeer(digest), sumOf(instances.filter(isRemote)));
-  return { ...local, warmingCalls: warming.calls, latency: without(local, warming).latency };
+  return { ...local, bodies, cancelledStreams, warmingCalls: warming.calls, latency: without(local, warming).latency };
 }

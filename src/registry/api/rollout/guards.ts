@@ -34,6 +34,7 @@ import { takenFromSessions } from '../registry/mishaps.ts';
 import { sumOf } from '../traffic/figures.ts';
 import type { ServiceSet } from '../traffic/service-sets.ts';
 import type { ServiceView } from '../traffic/service-view.ts';
+import { BadBodies } from './bad-bodies.ts';
 import { BadInstances } from './bad-instances.ts';
 import { addSides, Comparison, noSide, type Symptom } from './comparison.ts';
 import { Crashes, endOf } from './crashes.ts';
@@ -53,6 +54,7 @@ interface Watched {
   readonly guard: Guard;
   readonly comparison: Comparison;
   readonly badInstances: BadInstances;
+  readonly badBodies: BadBodies;
   reporters: readonly string[];
   /** Rounds since the last comparison. */
   quietRounds: number;
@@ -175,6 +177,7 @@ export class Guards {
           guard,
           comparison: new Comparison(),
           badInstances: new BadInstances(),
+          badBodies: new BadBodies(),
           reporters: [],
           quietRounds: 0,
         };
@@ -214,10 +217,14 @@ export class Guards {
     return crashes?.startTimeMs === startTimeMs ? crashes : undefined;
   }
 
-  #verdict({ badInstances, comparison, guard, quietRounds, record }: Watched, set: ServiceSet['set']): Verdict {
+  #verdict(
+    { badBodies, badInstances, comparison, guard, quietRounds, record }: Watched,
+    set: ServiceSet['set'],
+  ): Verdict {
     const ids = callableIds(set, guard);
     return verdictOf(comparison, guard, capacityOf(set, guard.version), {
       badInstance: badInstances.worst((id) => ids.includes(id)),
+      badBodies: badBodies.describe(),
       crash: this.#crashesOf(record, guard)?.recent(this.#options.clock.monotonicMs()),
       isLastStep: percentOf(record.policy.shares, guard.version) >= (guard.steps.at(-2) ?? 0),
       isQuiet: quietRounds >= quietRoundsMax,
@@ -273,6 +280,7 @@ export class Guards {
     if (guard.baseline !== undefined) comparison.addWhole(sumOf([canary, former, newer]), guard.baseline.calls, among);
     const isCompared = comparison.add({ canary, others, ms: roundMs }, (counted) => forcedRetries(capacity, counted));
     watched.badInstances.add(instances, others, comparison.slowUs);
+    watched.badBodies.add(canary, others);
     watched.quietRounds = isCompared ? 0 : watched.quietRounds + 1;
     watched.reporters = addReporters(watched.reporters, reporters);
     const { detail, verdict } = this.#verdict(watched, set);

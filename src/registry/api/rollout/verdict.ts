@@ -55,6 +55,8 @@ export interface Circumstances {
   readonly isLastStep?: boolean;
   /** What is wrong with a single instance. */
   readonly badInstance?: string | undefined;
+  /** How its response bodies differ. */
+  readonly badBodies?: string | undefined;
   readonly crash?: ReturnType<Crashes['recent']>;
 }
 
@@ -62,7 +64,7 @@ export function verdictOf(
   comparison: Comparison,
   guard: Guard,
   capacity: Capacity,
-  { badInstance, isLastStep = false, isQuiet = false, crash }: Circumstances = {},
+  { badBodies, badInstance, isLastStep = false, isQuiet = false, crash }: Circumstances = {},
 ): Verdict {
   const failing = comparison.worst('failing', ['errors', 'abandoned', 'slow', 'verySlow']);
   if (failing !== undefined) return { verdict: 'failing', detail: symptomText(comparison, failing) };
@@ -81,6 +83,8 @@ export function verdictOf(
   if (suspect !== undefined) return { verdict: 'suspect', detail: symptomText(comparison, suspect) };
   // That may be the fault of its machine, so it causes no rollback.
   if (badInstance !== undefined) return { verdict: 'suspect', detail: badInstance };
+  // That may be intended.
+  if (badBodies !== undefined) return { verdict: 'suspect', detail: badBodies };
   if (comparison.decline !== undefined) return { verdict: 'undecided', detail: declineText(comparison.decline) };
   const [ms, calls] = [guard.stepTimeMs - comparison.step.ms, guard.minCalls - comparison.step.calls];
   if (ms <= 0 && calls <= 0) {

@@ -18,6 +18,9 @@ export interface CallDigest extends Omit<Figures, 'latency'> {
   /** Older libraries report neither. */
   readonly latency?: Latency;
   readonly instances?: readonly InstanceTally[];
+  /** The durations of response bodies. They may belong to calls of earlier reports. */
+  readonly bodies?: Latency;
+  readonly cancelledStreams?: number;
 }
 
 export interface InstanceTally extends Figures {

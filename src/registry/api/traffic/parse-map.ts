@@ -63,6 +63,8 @@ export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
       instances,
       ...tally,
       ...(digest.by_key && { byKey: true }),
+      ...(digest.bodies && { bodies: checkedLatency(`digests[${i}].bodies`, digest.bodies.values) }),
+      ...(digest.cancelled_streams > 0 && { cancelledStreams: digest.cancelled_streams }),
     };
   });
   const unassigned = digests.map(({ calls, clientErrors, errors, instances }) => ({
@@ -96,10 +98,9 @@ function checkedTally(
   },
 ): Figures {
   const { calls, client_errors: clientErrors, errors } = sent;
-  const latency = sent.latency?.values ?? noLatency;
   checkRange(`${path}.errors`, errors, 0, calls);
   checkRange(`${path}.client_errors`, clientErrors, 0, calls - errors);
-  checkRange(`${path}.latency.first`, latency.first, 0, latencyBuckets - Math.max(1, latency.counts.length));
+  const latency = checkedLatency(`${path}.latency`, sent.latency?.values ?? noLatency);
   const timed = timedCalls(latency);
   if (timed > calls - errors) {
     throw invalidField(
@@ -109,6 +110,11 @@ function checkedTally(
   }
   const figures = { calls, errors, clientErrors, latency };
   return sent.reasons === undefined ? figures : { reasons: limitedReasons(sent.reasons.values, figures), ...figures };
+}
+
+function checkedLatency(path: string, latency: Latency): Latency {
+  checkRange(`${path}.first`, latency.first, 0, latencyBuckets - Math.max(1, latency.counts.length));
+  return latency;
 }
 
 /** A report may be taken between two steps of one call, so an excess is no reason to lose it. */

@@ -8,12 +8,20 @@ import java.util.Optional;
 
 /** The calls to one instance or version. Only successful calls count in the latency buckets. */
 final class CallCounter {
+  /** Quicker response bodies are not reported. */
+  static final long MIN_BODY_MICROS = 50_000;
+
   private static final int BUCKETS = 80;
   private static final int REASONS = Reason.values().length;
 
   private final int[] buckets = new int[BUCKETS];
   private final int[] reasons = new int[REASONS];
   private int retried;
+
+  /** Null without any. Only the counter of a whole version has bodies. */
+  private int[] bodies;
+
+  private int cancelledStreams;
   private int calls;
   private int errors;
   private int clientErrors;
@@ -76,7 +84,22 @@ final class CallCounter {
     }
   }
 
+  void countBody(long micros, boolean isCancelledStream) {
+    cancelledStreams += isCancelledStream ? 1 : 0;
+    if (micros >= MIN_BODY_MICROS) {
+      ownBodies()[bucketOf(micros)]++;
+    }
+  }
+
+  private int[] ownBodies() {
+    if (bodies == null) {
+      bodies = new int[BUCKETS];
+    }
+    return bodies;
+  }
+
   void add(CallCounter other) {
+    cancelledStreams += other.cancelledStreams;
     calls += other.calls;
     errors += other.errors;
     clientErrors += other.clientErrors;
@@ -88,6 +111,9 @@ final class CallCounter {
     slowestMicros = Math.max(slowestMicros, other.slowestMicros);
     for (int i = 0; i < BUCKETS; i++) {
       buckets[i] += other.buckets[i];
+      if (other.bodies != null) {
+        ownBodies()[i] += other.bodies[i];
+      }
     }
   }
 
@@ -110,16 +136,20 @@ final class CallCounter {
             .setErrors(errors)
             .setClientErrors(clientErrors)
             .setTotalUs(totalMicros)
-            .setSlowestUs(slowestMicros);
+            .setSlowestUs(slowestMicros)
+            .setCancelledStreams(cancelledStreams);
+    if (bodies != null) {
+      digest.setBodies(histogram(bodies));
+    }
     reasons().ifPresent(digest::setReasons);
-    return calls == errors ? digest : digest.setLatency(latency());
+    return calls == errors ? digest : digest.setLatency(histogram(buckets));
   }
 
   InstanceDigest.Builder toInstance() {
     var instance =
         InstanceDigest.newBuilder().setCalls(calls).setErrors(errors).setClientErrors(clientErrors);
     reasons().ifPresent(instance::setReasons);
-    return calls == errors ? instance : instance.setLatency(latency());
+    return calls == errors ? instance : instance.setLatency(histogram(buckets));
   }
 
   private Optional<CallReasons> reasons() {
@@ -139,7 +169,7 @@ final class CallCounter {
     return counts.getSerializedSize() == 0 ? Optional.empty() : Optional.of(counts);
   }
 
-  private LatencyBuckets.Builder latency() {
+  private static LatencyBuckets.Builder histogram(int[] buckets) {
     int first = 0;
     while (buckets[first] == 0) {
       first++;

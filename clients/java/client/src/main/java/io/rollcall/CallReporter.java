@@ -84,6 +84,10 @@ final class CallReporter {
     counters.of(service, instance.version(), instance.id()).abandon(micros);
   }
 
+  synchronized void countBody(Service service, String version, long micros, boolean isCancelled) {
+    counters.of(service, version, "").countBody(micros, isCancelled);
+  }
+
   /** Sends the unreported calls of a closing client, and waits. Do not call it on the loop. */
   void reportLast() {
     CompletableFuture.supplyAsync(this::sendLast, context.loop())

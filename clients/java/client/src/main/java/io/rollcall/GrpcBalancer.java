@@ -334,6 +334,9 @@ final class GrpcBalancer extends LoadBalancer {
           boolean hasLeft = code == Status.Code.CANCELLED && responded && !hasTrailers;
           Reason reason = hasLeft ? Reason.NONE : Reason.ofGrpcCode(code, responded);
           pick.done(outcome, reason);
+          if (hasLeft) {
+            pick.countBody(true);
+          }
           remember(pick, reason);
         }
       };

@@ -21,15 +21,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
-import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
 
 /** The attempts of one HTTP request, which share its timeout. */
 final class HttpCall<T> {
-  private static final Pattern EVENT_STREAM =
-      Pattern.compile("text/event-stream\\s*(;.*)?", Pattern.CASE_INSENSITIVE);
-
   private final HttpService service;
   private final HttpRequest request;
   private final BodyHandler<T> handler;
@@ -62,7 +58,7 @@ final class HttpCall<T> {
           throw attempt.explained(e);
         }
       } catch (InterruptedException e) {
-        attempt.countCancelledBody();
+        attempt.pick.bodyCancelled(attempt.contentType);
         throw e;
       } finally {
         leave.run();
@@ -157,15 +153,8 @@ final class HttpCall<T> {
         planRetry(false);
       }
       return next == null
-          ? new ObservedBody<>(handler.apply(response), broken::complete)
+          ? new ObservedBody<>(handler.apply(response), pick::bodyEnded, broken::complete)
           : new UnreadBody<>();
-    }
-
-    /** An event stream may have no other end than its cancellation. */
-    void countCancelledBody() {
-      if (!EVENT_STREAM.matcher(contentType).matches()) {
-        pick.bodyAbandoned();
-      }
     }
 
     /** Call it once the caller can no longer cancel the request, which also fails the body. */
@@ -250,7 +239,7 @@ final class HttpCall<T> {
             if (error instanceof TimeoutException) {
               pick.bodyAbandoned();
             } else if (error instanceof CancellationException) {
-              countCancelledBody();
+              pick.bodyCancelled(contentType);
             }
             if (!sent.isDone()) {
               sent.cancel(true);

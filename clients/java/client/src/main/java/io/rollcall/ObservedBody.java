@@ -8,15 +8,17 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
 import java.util.function.Consumer;
 
-/** Passes a response body on, and notices if it breaks before its subscriber cancels. */
+/** Passes a response body on, and notices if it ends, is closed, or breaks before that. */
 final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   private final BodySubscriber<T> subscriber;
+  private final Runnable onEnded;
   private final Consumer<Throwable> onBroken;
   private volatile Flow.Subscription subscription;
   private volatile boolean ended;
 
-  ObservedBody(BodySubscriber<T> subscriber, Consumer<Throwable> onBroken) {
+  ObservedBody(BodySubscriber<T> subscriber, Runnable onEnded, Consumer<Throwable> onBroken) {
     this.subscriber = subscriber;
+    this.onEnded = onEnded;
     this.onBroken = onBroken;
   }
 
@@ -45,6 +47,7 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   @Override
   public void onError(Throwable error) {
     if (!ended && error instanceof IOException) {
+      ended = true;
       onBroken.accept(error);
     }
     subscriber.onError(error);
@@ -53,6 +56,7 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   @Override
   public void onComplete() {
     ended = true;
+    onEnded.run();
     subscriber.onComplete();
   }
 
@@ -63,7 +67,10 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
 
   @Override
   public void cancel() {
-    ended = true;
+    if (!ended) {
+      ended = true;
+      onEnded.run();
+    }
     subscription.cancel();
   }
 }

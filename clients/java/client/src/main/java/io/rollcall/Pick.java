@@ -9,12 +9,15 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
+import java.util.regex.Pattern;
 
 /** The instance for one attempt of a call. Report the end of the attempt with {@link #done}. */
 public final class Pick {
   private static final int MAX_ATTEMPTS = 3;
   private static final Set<String> IDEMPOTENT_METHODS =
       Set.of("GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE");
+  private static final Pattern EVENT_STREAM =
+      Pattern.compile("text/event-stream\\s*(;.*)?", Pattern.CASE_INSENSITIVE);
 
   private final Resolver resolver;
   private final Balancer.Node node;
@@ -132,14 +135,43 @@ public final class Pick {
   }
 
   /**
-   * Reports that a timeout or cancellation interrupted the response after {@code done(SUCCESS)}.
-   * The attempt then counts as abandoned on the map. The balancer and the span are not affected. Do
-   * not call it for a cancelled {@code text/event-stream}, which may have no other end.
+   * Reports that a timeout interrupted the response after {@code done(SUCCESS)}. The attempt then
+   * counts as abandoned on the map. The balancer and the span are not affected.
    */
   public void bodyAbandoned() {
     long micros = successMicros.getAndSet(-1);
     if (micros >= 0 && !hasReason) {
       resolver.countAbandonedBody(node.destination(), micros);
+    }
+  }
+
+  /**
+   * Like {@link #bodyAbandoned}, for a cancellation. A {@code text/event-stream} may have no other
+   * end, so it stays a success.
+   *
+   * @param contentType the response's header, or null
+   */
+  public void bodyCancelled(String contentType) {
+    if (contentType != null && EVENT_STREAM.matcher(contentType).matches()) {
+      countBody(true);
+    } else {
+      bodyAbandoned();
+    }
+  }
+
+  /**
+   * Reports that the response has ended or was closed after {@code done(SUCCESS)}. A rollout
+   * compares how long that took.
+   */
+  public void bodyEnded() {
+    countBody(false);
+  }
+
+  void countBody(boolean isCancelledStream) {
+    long micros = successMicros.getAndSet(-1);
+    if (micros >= 0 && !hasReason) {
+      long bodyMicros = (System.nanoTime() - startNanos) / 1_000 - micros;
+      resolver.countBody(node.destination(), bodyMicros, isCancelledStream);
     }
   }
 

@@ -153,6 +153,12 @@ final class Resolver {
     reporter.abandon(service, instance, micros);
   }
 
+  void countBody(Destination instance, long micros, boolean isCancelledStream) {
+    if (isCancelledStream || micros >= CallCounter.MIN_BODY_MICROS) {
+      reporter.countBody(service, instance.version(), micros, isCancelledStream);
+    }
+  }
+
   void countMiss(Reason reason) {
     reporter.count(service, "", "", reason, 0);
   }

@@ -25,6 +25,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -41,7 +43,7 @@ public abstract class ReasonContract {
   private HttpServer server;
   private volatile Thread calling;
 
-  record Vector(int status, String situation, String reason) {}
+  record Vector(int status, String situation, String reason, String counts) {}
 
   record Vectors(List<Vector> http, List<Vector> grpc, List<Vector> situations) {}
 
@@ -95,7 +97,7 @@ public abstract class ReasonContract {
         get(caller, expect(name, vector.reason, false, working()), "/" + vector.status);
       }
       for (Vector vector : vectors().situations) {
-        callIn(caller, vector.situation, vector.reason);
+        callIn(caller, vector.situation, vector.counts == null ? vector.reason : vector.counts);
       }
       callIn(caller, "wrong-identity", "tls");
       callIn(caller, "untrusted-without-a-rule", "tls");
@@ -123,7 +125,8 @@ public abstract class ReasonContract {
         instance.getEndpointBuilder().setProtocol("https");
         expect(name, reason, false, instance);
       }
-      case "closed-before-response", "broken-body" -> expect(name, reason, false, working());
+      case "closed-before-response", "broken-body", "event-stream-complete" ->
+          expect(name, reason, false, working());
       // The first call keeps the wait for an answer and a connection out of the timeout.
       case "no-response-in-time", "body-not-in-time", "event-stream-not-in-time" ->
           get(caller, expect(name, reason, false, working()), "/200");
@@ -158,6 +161,12 @@ public abstract class ReasonContract {
         exchange.getResponseBody().write('a');
         exchange.getResponseBody().flush();
       }
+      case "event-stream-complete" -> {
+        exchange.sendResponseHeaders(200, 0);
+        exchange.getResponseBody().write('a');
+        exchange.getResponseBody().flush();
+        CompletableFuture.delayedExecutor(500, TimeUnit.MILLISECONDS).execute(exchange::close);
+      }
       case "broken-body" -> {
         exchange.sendResponseHeaders(200, 0);
         exchange.getResponseBody().write('a');
@@ -177,7 +186,7 @@ public abstract class ReasonContract {
   }
 
   private void get(Caller caller, String service, String path) {
-    var timeout = Duration.ofSeconds(path.endsWith("in-time") || path.contains("event") ? 1 : 50);
+    var timeout = Duration.ofSeconds(path.matches(".*(in-time|stream-cancelled)") ? 1 : 50);
     call(() -> caller.sender.get(URI.create("http://" + service + path), timeout));
   }
 
@@ -212,8 +221,14 @@ public abstract class ReasonContract {
     for (CallDigest digest : report.getDigestsList()) {
       CallReasons own = digest.getReasons();
       String name = digest.getService();
-      if (!wrong.remove(name, describe(own))) {
-        wrong.put(name, "got " + describe(own));
+      // On a busy machine, any body may be slow.
+      boolean hasBody = digest.hasBodies() && "bodies".equals(wrong.get(name));
+      String got =
+          describe(own)
+              + "cancelled_streams".repeat(digest.getCancelledStreams())
+              + (hasBody ? "bodies" : "");
+      if (!wrong.remove(name, got)) {
+        wrong.put(name, "got " + got);
       }
       assertEquals(!describe(own).isEmpty(), digest.hasReasons(), name);
       assertEquals(

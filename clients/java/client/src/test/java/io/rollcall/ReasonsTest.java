@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import com.google.protobuf.Empty;
 import com.google.protobuf.Int32Value;
 import io.grpc.CallOptions;
+import io.grpc.ClientCall;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
@@ -32,6 +33,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -176,8 +178,14 @@ class ReasonsTest extends ReasonContract {
         exceedDeadlines(name, "timeout", call -> call.sendHeaders(new Metadata()));
         return;
       }
-      case "event-stream-not-in-time", "event-stream-cancelled" -> {
+      case "event-stream-not-in-time", "event-stream-complete" -> {
         return; // Only HTTP has it.
+      }
+      case "event-stream-cancelled" -> {
+        expect(name, "cancelled_streams", false, serve(call -> call.sendHeaders(new Metadata())));
+        var stream = channel(name).newCall(Members.HEALTH, CallOptions.DEFAULT);
+        call(() -> cancelAtHeaders(stream));
+        return;
       }
       case "cancelled-early" -> expect(name, reason, false, serve(call -> context.cancel(null)));
       case "closed-before-response" -> {
@@ -237,6 +245,26 @@ class ReasonsTest extends ReasonContract {
   private void invoke(String service) {
     var channel = channel(service);
     call(() -> check(channel));
+  }
+
+  private static Status cancelAtHeaders(ClientCall<Empty, Int32Value> call) {
+    var closed = new CompletableFuture<Status>();
+    call.start(
+        new ClientCall.Listener<>() {
+          @Override
+          public void onHeaders(Metadata headers) {
+            call.cancel("enough", null);
+          }
+
+          @Override
+          public void onClose(Status status, Metadata trailers) {
+            closed.complete(status);
+          }
+        },
+        new Metadata());
+    call.sendMessage(Empty.getDefaultInstance());
+    call.halfClose();
+    return closed.join();
   }
 
   private static Int32Value check(ManagedChannel channel) {

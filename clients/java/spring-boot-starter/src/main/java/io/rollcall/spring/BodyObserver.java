@@ -4,7 +4,6 @@ import io.rollcall.Pick;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
-import java.util.regex.Pattern;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -12,25 +11,23 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
-/** Reports a response body that breaks while the caller still wants it, or that it gives up on. */
+/** Reports how a response body ends. */
 final class BodyObserver {
-  private static final Pattern EVENT_STREAM =
-      Pattern.compile("text/event-stream\\s*(;.*)?", Pattern.CASE_INSENSITIVE);
-
   private final Pick pick;
-  private final boolean isEventStream;
+  private final String contentType;
   private volatile boolean stopped;
   private volatile boolean delivering;
 
   /** The content type is null or the header's text, since Spring throws for an invalid one. */
   BodyObserver(Pick pick, String contentType) {
     this.pick = pick;
-    isEventStream = contentType != null && EVENT_STREAM.matcher(contentType).matches();
+    this.contentType = contentType;
   }
 
   /** Later failures are the caller's own, such as that of a read after a close. */
   void stop() {
     stopped = true;
+    pick.bodyEnded();
   }
 
   <T> Flux<T> observe(Publisher<T> body) {
@@ -72,7 +69,7 @@ final class BodyObserver {
       return;
     }
     if (Thread.currentThread().isInterrupted()) {
-      abandoned();
+      pick.bodyCancelled(contentType);
     } else if (Failures.isTimeout(error) || Failures.isClosedByTimeout(error)) {
       pick.bodyAbandoned();
     } else if (Failures.isOfConnection(error)) {
@@ -83,16 +80,9 @@ final class BodyObserver {
   /** A reader that has enough cancels as it gets a part. A timeout cancels while it waits. */
   private void cancelled() {
     if (!stopped && !delivering) {
-      abandoned();
+      pick.bodyCancelled(contentType);
     }
     stop();
-  }
-
-  /** An event stream may have no other end than its cancellation. */
-  private void abandoned() {
-    if (!isEventStream) {
-      pick.bodyAbandoned();
-    }
   }
 
   private long observed(Read read) throws IOException {
