@@ -333,6 +333,14 @@ it('lists denied calls that rise by a point a minute', () => {
   expect(pass(5, denying(20))).toMatchObject([{ kind: 'calls-rejected', severity: 'critical' }]);
 });
 
+it('does not take the denials of upgraded callers for new ones', () => {
+  const { pass, registry } = called();
+  registry.register('web-1');
+  // These rejections have no reason, like those of an older library.
+  pass(600, { a: { 'web-1': [70, 0] }, b: { 'web-1': [30, 0, 'rejected'] } });
+  expect(pass(120, { a: { 'web-1': [70, 0] }, b: { 'web-1': [30, 0, 'denied'] } })).toEqual([]);
+});
+
 it('keeps a failure listed while its cause changes', () => {
   const { pass, registry } = called();
   for (const id of ['web-1', 'web-2']) registry.register(id);

@@ -70,16 +70,24 @@ export function slowMeasures({ latency }: Figures): Measure[] {
 }
 
 /** The bad calls beyond the usual share; 0 unless they are far more. */
-function excessOf(measure: Measure, { listed, now, usual }: Judged, percent: number): number {
-  const [own, before] = [measure.of(now), measure.of(usual)];
+function excessOf(
+  measure: Measure,
+  { listed, now, usual }: Judged,
+  percent: number,
+  before: Sample = measure.of(usual),
+): number {
+  const own = measure.of(now);
   const sensitivity = { rateMin: measure.rateMin, excessMin: percent / 100, isKnown: listed !== undefined };
   return isWorse(own, before, sensitivity) ? own.bad - rateOf(before) * own.calls : 0;
 }
 
 function deniedExcessOf(calls: Judged): number {
   const own = measures.denied.of(calls.now);
+  // Older libraries give no reasons, so their client errors may all have been denials.
+  const { clientErrors, reasons = noReasons } = calls.usual;
+  const before = { ...measures.denied.of(calls.usual), bad: clientErrors - reasons.rejected };
   const isNearlyAll = own.bad >= (calls.listed ? 1 : t.peerCalls) && 100 * rateOf(own) >= t.nearlyAllPercent;
-  return isNearlyAll ? own.bad : excessOf(measures.denied, calls, t.unusualPercent);
+  return isNearlyAll ? own.bad : excessOf(measures.denied, calls, t.unusualPercent, before);
 }
 
 /** Follows all that callers have lost after their retries: the errors, and `others`. */
