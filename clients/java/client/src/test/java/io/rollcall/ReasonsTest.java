@@ -12,6 +12,7 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
+import io.grpc.MethodDescriptor.MethodType;
 import io.grpc.Server;
 import io.grpc.ServerCall;
 import io.grpc.ServerServiceDefinition;
@@ -182,7 +183,8 @@ class ReasonsTest extends ReasonContract {
         return; // Only HTTP has it.
       }
       case "event-stream-cancelled" -> {
-        expect(name, "cancelled_streams", false, serve(call -> call.sendHeaders(new Metadata())));
+        var instance = serve(call -> call.sendHeaders(new Metadata()));
+        expect(name, "cancelled_streams", false, instance);
         var stream = channel(name).newCall(Members.HEALTH, CallOptions.DEFAULT);
         call(() -> cancelAtHeaders(stream));
         return;
@@ -289,7 +291,8 @@ class ReasonsTest extends ReasonContract {
     var service =
         ServerServiceDefinition.builder(Members.HEALTH.getServiceName())
             .addMethod(
-                Members.HEALTH,
+                // The server of a unary method does not flush its headers.
+                Members.HEALTH.toBuilder().setType(MethodType.SERVER_STREAMING).build(),
                 (call, headers) -> {
                   script.accept(call);
                   return new ServerCall.Listener<>() {};
