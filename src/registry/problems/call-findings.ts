@@ -11,7 +11,13 @@ import { bestOutliers, type Dimension, type Outliers, type Search } from './outl
 import { judges, type Shown, slowMeasures, type Symptom } from '../api/traffic/symptoms.ts';
 
 export function callFindings(service: CalledService): Finding[] {
-  return (['failed', 'rejected', 'slow'] as const).flatMap((symptom) => findingsOf(symptom, service));
+  const { tally } = service;
+  // Most services have no bad calls, and the searches take time.
+  return [
+    ...(measures.failed.of(tally).bad > 0 ? findingsOf('failed', service) : []),
+    ...(tally.clientErrors > 0 ? findingsOf('rejected', service) : []),
+    ...findingsOf('slow', service),
+  ];
 }
 
 function findingsOf(symptom: Symptom, service: CalledService): Finding[] {

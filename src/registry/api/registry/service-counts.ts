@@ -136,7 +136,8 @@ export class ServiceCounts {
       this.#gone.delete(key);
       yield;
     }
-    const former = Array.from(before.values(), ({ count }): ServiceName => count);
+    const former: ServiceName[] = [];
+    for (const [key, { count }] of before) if (!present.has(key)) former.push(count);
     // Some may have left before this member started.
     for (const name of isNew ? [...former, ...state.remembered()] : former) {
       yield;
