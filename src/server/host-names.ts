@@ -6,7 +6,7 @@ import { HostCache } from '../frontends/dns/hosts/host-cache.ts';
 import { HostLookup } from '../frontends/dns/hosts/host-lookup.ts';
 import { HostResolver, type NodeDirectory } from '../frontends/dns/hosts/host-resolver.ts';
 import { defaultDomains, Domains } from '../frontends/dns/names.ts';
-import { serviceTarget } from '../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../registry/auth/permissions.ts';
 import type { ClusterView } from '../registry/api/traffic/cluster-view.ts';
 import type { Access } from '../registry/auth/access.ts';
 import type { MemberConfig } from './config.ts';

@@ -1,6 +1,6 @@
 import type { CallableSet } from '../../domain/routing/callable-set.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import { serviceTarget } from '../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../registry/auth/permissions.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { checkService } from '../../domain/limits/field-checks.ts';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';

@@ -1,4 +1,5 @@
-import type { MapEdge, VersionTally } from '../../registry/api/traffic/map-types.ts';
+import type { MapEdge } from '../../registry/api/traffic/map-types.ts';
+import type { VersionTally } from '../../registry/api/traffic/tallies.ts';
 import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { Credentials } from '../../registry/auth/credentials.ts';
 import { type Clock, nextTurn } from '../../base/clock.ts';

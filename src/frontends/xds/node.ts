@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { serviceTarget } from '../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../registry/auth/permissions.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { invalidField } from '../../domain/errors.ts';
 import { xdsLimits } from './limits.ts';

@@ -1,7 +1,6 @@
-import { serviceTarget } from '../../registry/api/allowed-commands.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import type { Identity } from '../../registry/auth/identity.ts';
-import type { MethodName } from '../../registry/auth/permissions.ts';
+import { type MethodName, serviceTarget } from '../../registry/auth/permissions.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import { quotaKeyOf } from '../../domain/limits/shared-quota.ts';
 import type { Registry, ServiceName } from '../../core/state-machine/interfaces.ts';

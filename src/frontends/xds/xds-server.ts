@@ -1,5 +1,5 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { serviceTarget } from '../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../registry/auth/permissions.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import type { Follower } from '../../registry/api/traffic/map-types.ts';
 import type { Watcher, WatcherSource } from '../../registry/api/traffic/traffic-types.ts';

@@ -1,15 +1,9 @@
 import { type Access, notOwned } from '../auth/access.ts';
-import type { GuardedMethod, MethodName } from '../auth/permissions.ts';
+import { type GuardedMethod, type MethodName, serviceTarget } from '../auth/permissions.ts';
 import { must } from '../../base/assert.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import type {
-  Command,
-  CommandBody,
-  CommandResult,
-  InstanceName,
-  CommandRejection,
-} from '../../core/state-machine/types.ts';
+import type { Command, CommandBody, CommandResult, CommandRejection } from '../../core/state-machine/types.ts';
 import { hasAlias } from './alias-marker.ts';
 import { needFeature } from './caught-up.ts';
 import { instancesIn, neededFeature } from './needed-feature.ts';
@@ -121,11 +115,6 @@ export async function checkOwner(
   // Another member may have granted it a moment ago.
   if (replica.state.lease(leaseId) === undefined) await replica.readBarrier();
   if (!access.owns(method, caller, leaseId)) throw notOwned(leaseId);
-}
-
-/** How rules name a service. */
-export function serviceTarget({ namespace, service }: Pick<InstanceName, 'namespace' | 'service'>): string {
-  return `${namespace}/${service}`;
 }
 
 function subjectOf(body: CommandBody, caller: Caller, access: Access): CommandSubject | undefined {

@@ -12,7 +12,8 @@ import {
 } from '../../core/state-machine/tables/missing-table.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import type { Access } from '../auth/access.ts';
-import { serviceTarget, writeAllowed } from './allowed-commands.ts';
+import { writeAllowed } from './allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import type { Caller } from './types.ts';
 
 // A program that leaves after its lease has expired must not keep its calls as a missing instance.

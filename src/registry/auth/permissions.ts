@@ -1,4 +1,5 @@
 import type { GuardedMethod } from '../../gen/services.ts';
+import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import type { RecordKind, Verb } from '../../core/state-machine/tables/access-table.ts';
 
 /**
@@ -40,4 +41,9 @@ export function guardedName(path: string): string {
   if (service === undefined) return path.slice(1);
   if (service === 'Config') return `Config${method}`;
   return service === 'Locks' && method === 'List' ? 'ListLocks' : method;
+}
+
+/** How rules name a service. */
+export function serviceTarget({ namespace, service }: ServiceName): string {
+  return `${namespace}/${service}`;
 }

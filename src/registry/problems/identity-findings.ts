@@ -7,7 +7,7 @@ import { policiesOf, policyOf, policyTableName, trustName } from '../../core/sta
 import { identityLimits } from '../../domain/limits/identity-limits.ts';
 import { renewalMs } from '../../domain/security/certificate-age.ts';
 import { callerText } from '../../domain/security/spiffe-id.ts';
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import type { IdentityApi } from '../api/identity/identity-api.ts';
 import { someOf, relayedInstances } from '../api/identity/relayed-instances.ts';
 import type { ServiceView } from '../api/traffic/service-view.ts';

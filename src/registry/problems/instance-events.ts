@@ -6,7 +6,7 @@ import { isOffered, metaOf, socketsOf, specOf } from '../../core/state-machine/c
 import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
 import { isCrash, isFromRun } from '../../domain/instances/exit-reason.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import { stateOf } from '../api/registry/health-tally.ts';
 import {
   hasMoved,

@@ -13,7 +13,7 @@ import { thresholds } from '../../domain/problems/thresholds.ts';
 import { sinceRestore } from '../../domain/routing/callable-set.ts';
 import type { RouteMark } from '../../domain/routing/route-parts.ts';
 import { stateOf } from '../api/registry/health-tally.ts';
-import type { InstanceTally } from '../api/traffic/map-types.ts';
+import type { InstanceTally } from '../api/traffic/tallies.ts';
 import { errorsText } from './call-texts.ts';
 import { type CalledService, isLocal, isSettled, isWarm, ofInstance, peerGroups } from './called-service.ts';
 import { type Finding, finding, medianOf, namesOf, problemLimits } from './finding.ts';

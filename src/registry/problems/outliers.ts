@@ -3,7 +3,7 @@ import { groupBy } from '../../base/group-by.ts';
 import { bucketOf } from '../../domain/latency.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { addFigures, type Figures, type Measure, noFigures, sumOf } from '../api/traffic/figures.ts';
-import type { InstanceTally } from '../api/traffic/map-types.ts';
+import type { InstanceTally } from '../api/traffic/tallies.ts';
 import {
   addSamples,
   isWorse,

@@ -4,7 +4,7 @@ import { resourceProblems } from '../../domain/problems/member-rules.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { Validity } from '../../domain/security/certificate-age.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import type { FollowHub } from '../api/follow/follow-hub.ts';
 import type { ClusterView } from '../api/traffic/cluster-view.ts';
 import { activeFallbacks } from '../api/traffic/fallback-reports.ts';

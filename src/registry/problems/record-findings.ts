@@ -13,7 +13,7 @@ import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import { directionText, syncNamespace } from '../../domain/sync-status.ts';
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import { lockLimits } from '../api/locks/locks-api.ts';
 import { storedSyncs } from '../api/traffic/stored-syncs.ts';
 import { type Finding, finding, problemLimits, shortName } from './finding.ts';

@@ -4,7 +4,7 @@ import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { policiesOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { percentOf } from '../../domain/routing/guarded-route.ts';
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import type { Guards } from '../api/rollout/guards.ts';
 import { type Finding, finding, shortName } from './finding.ts';
 

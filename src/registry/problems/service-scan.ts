@@ -3,7 +3,7 @@ import type { Replica } from '../../core/replica/types.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { missingTableName, servicesWithMissing } from '../../core/state-machine/tables/missing-table.ts';
 import { walkServices } from '../../core/state-machine/walk-state.ts';
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import type { ClusterCalls, ServiceTally } from '../api/traffic/recent-calls.ts';
 import { callFindings } from './call-findings.ts';
 import { type CalledService } from './called-service.ts';

@@ -1,4 +1,4 @@
-import { serviceTarget } from '../api/allowed-commands.ts';
+import { serviceTarget } from '../auth/permissions.ts';
 import type { RemoteReport, RemoteRequest, RemoteService } from '../api/traffic/remote-types.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { RollcallError } from '../../domain/errors.ts';

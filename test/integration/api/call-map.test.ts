@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
-import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
+import type { CallDigest } from '../../../src/registry/api/traffic/tallies.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
 import { writeGetMapResponse } from '../../../src/gen/responses.ts';

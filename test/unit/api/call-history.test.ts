@@ -7,7 +7,7 @@ import { writeGetCallStatsResponse } from '../../../src/gen/responses.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { CallHistory, callHistoryLimits } from '../../../src/registry/api/traffic/call-history.ts';
 import { CallStats } from '../../../src/registry/api/traffic/call-stats.ts';
-import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
+import type { CallDigest } from '../../../src/registry/api/traffic/tallies.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { seriesMax, stepMs, versionsMax, windowMsMax } = callHistoryLimits;

@@ -26,7 +26,7 @@ import { BadRequest, durationMs } from '../parameters.ts';
 import type { RegistrationWriter } from '../registrations/registration-writer.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import { serfHealth } from '../registrations/check-state.ts';
-import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 import { checkOneService } from '../nodes/id-lookup.ts';
 import { mayChange } from '../registrations/registration-draft.ts';
 import { type BoundCheck, healthyCheckIds } from './session-checks.ts';

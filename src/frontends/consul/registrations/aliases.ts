@@ -1,4 +1,4 @@
-import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';

@@ -1,5 +1,5 @@
 import { must } from '../../../base/assert.ts';
-import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { type ConsulResponse, type ConsulRequest, checkDatacenter, requireMethod, ServerError } from '../request.ts';

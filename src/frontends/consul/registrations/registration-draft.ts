@@ -1,4 +1,4 @@
-import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import { checkLimits } from '../../../domain/limits/check-limits.ts';
 import { printedName } from '../../../registry/api/rejection.ts';

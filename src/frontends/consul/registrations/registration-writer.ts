@@ -1,4 +1,5 @@
-import { type CommandSubject, serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import type { CommandSubject } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 import { needFeature } from '../../../registry/api/caught-up.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import { conflicts, retried, type RetriedWrites } from '../../../registry/api/retried-writes.ts';

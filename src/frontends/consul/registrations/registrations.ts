@@ -1,4 +1,4 @@
-import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { serviceTarget } from '../../../registry/auth/permissions.ts';
 
 export type OnOmitted = (service: ServiceName, id: string, reason: string) => void;
 

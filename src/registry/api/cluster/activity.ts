@@ -5,7 +5,7 @@ import type { ChangeEvent, InstanceName } from '../../../core/state-machine/type
 import type { BusyCaller, FlappingService, MemberActivity } from '../../../gen/responses.ts';
 import type { Access } from '../../auth/access.ts';
 import { anonymous } from '../../auth/identity.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { Caller } from '../types.ts';
 
 export const activityLimits = {

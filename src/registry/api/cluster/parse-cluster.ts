@@ -7,7 +7,7 @@ import {
   checkReason,
   checkService,
 } from '../../../domain/limits/field-checks.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 import type { ChangeMembershipRequest } from '../types.ts';

@@ -6,7 +6,7 @@ import type { Paced, Pacer } from '../../../base/pacer.ts';
 import type { Random } from '../../../base/random.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Access } from '../../auth/access.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { ClusterAge } from '../cluster-age.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { readHeader, untilFresh } from '../fresh-state.ts';

@@ -4,7 +4,7 @@ import { RollcallError } from '../../../domain/errors.ts';
 import { identityLimits } from '../../../domain/limits/identity-limits.ts';
 import { quotaKeyOf } from '../../../domain/limits/shared-quota.ts';
 import { serverNameOf, spiffeIdOf } from '../../../domain/security/spiffe-id.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { Caller } from '../types.ts';
 import type { IdentityParts, Issuer, IssueRequest, IssuerOf } from './identity-types.ts';
 

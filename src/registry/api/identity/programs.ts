@@ -8,7 +8,7 @@ import { rootIdOf } from '../../../domain/security/chains.ts';
 import { programNameOf } from '../../../domain/security/relays.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RootUse } from '../../../gen/responses.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
 import type { Caller } from '../types.ts';
 import type { IdentityParts, IssuerOf, SyncRequest } from './identity-types.ts';

@@ -23,7 +23,7 @@ import type { CommandBody } from '../../../core/state-machine/types.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import { identityLimits } from '../../../domain/limits/identity-limits.ts';
 import { programNameOf } from '../../../domain/security/relays.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { tableChange } from '../table-change.ts';
 import type { Caller } from '../types.ts';
 import type { IdentityParts, SyncRequest } from './identity-types.ts';

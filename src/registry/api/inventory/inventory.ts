@@ -30,9 +30,8 @@ import type {
   ServiceMatch,
 } from '../../../gen/responses.ts';
 import type { Access } from '../../auth/access.ts';
-import type { GuardedMethod } from '../../auth/permissions.ts';
+import { type GuardedMethod, serviceTarget } from '../../auth/permissions.ts';
 import { Admission } from '../admission.ts';
-import { serviceTarget } from '../allowed-commands.ts';
 import { viewRedactor } from '../check-headers.ts';
 import { type Freshness, readHeader, untilFresh } from '../fresh-state.ts';
 import { addTo, emptyTally, stateOf, type Tally } from '../registry/health-tally.ts';

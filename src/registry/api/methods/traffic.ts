@@ -28,7 +28,8 @@ import {
   parseResolve,
   parseUndrain,
 } from '../traffic/parse-traffic.ts';
-import type { ExplainResult, ListRemotesResult, ResolveResult, RoutedEndpoint } from '../traffic/traffic-types.ts';
+import type { ExplainResult, ListRemotesResult, ResolveResult } from '../traffic/traffic-types.ts';
+import type { RoutedEndpoint } from '../traffic/candidate.ts';
 import { guardedWriteErrors, readErrors, writeErrors } from './errors.ts';
 import type { Methods } from './method.ts';
 

@@ -1,4 +1,4 @@
-import type { GuardedMethod } from '../../auth/permissions.ts';
+import { type GuardedMethod, serviceTarget } from '../../auth/permissions.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
@@ -10,7 +10,7 @@ import type { WatchSink } from '../../../core/watch/types.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
 import type { Access } from '../../auth/access.ts';
 import type { Admission } from '../admission.ts';
-import { checkOwner, methodOf, serviceTarget, writeAllowed } from '../allowed-commands.ts';
+import { checkOwner, methodOf, writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { readChanges } from './changes-page.ts';
 import { viewRedactor } from '../check-headers.ts';

@@ -8,7 +8,7 @@ import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName, ServiceSummary } from '../../../core/state-machine/interfaces.ts';
 import { isCallable, isOffered, metaOf, storedConditionOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { walkServices, walkViews } from '../../../core/state-machine/walk-state.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { ServiceTally } from './health-tally.ts';
 
 /** How many instances a service has, and how many of them can be called. */

@@ -8,7 +8,7 @@ import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { rollcall } from '../../../gen/rollcall.js';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { Removal } from './parse-restore.ts';
 
 export interface RemovedInstance extends Removal {

@@ -7,7 +7,7 @@ import { latencyBuckets, noLatency, timedCalls } from '../../../domain/latency.t
 import { type Guard, guardLimits } from '../../../domain/routing/guarded-route.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import { fromPeer, sumOf, toPeer, without } from '../traffic/figures.ts';
-import type { CallDigest, InstanceTally } from '../traffic/map-types.ts';
+import type { CallDigest, InstanceTally } from '../traffic/tallies.ts';
 import { type PeerQuery, requestAll } from '../traffic/request-all.ts';
 import { addInstances, allFailed, instancesMax } from './bad-instances.ts';
 import { addSides, noSide, type Side } from './comparison.ts';

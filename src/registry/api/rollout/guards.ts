@@ -29,7 +29,7 @@ import {
 } from '../../../domain/routing/guarded-route.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { ComparedCalls, RolloutProgress } from '../../../gen/responses.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { takenFromSessions } from '../registry/mishaps.ts';
 import { sumOf } from '../traffic/figures.ts';
 import type { ServiceSet } from '../traffic/service-sets.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Holding, Quotas, SharedQuota } from '../../../domain/limits/shared-quota.ts';
-import type { CallDigest } from './map-types.ts';
+import type { CallDigest } from './tallies.ts';
 
 export const callHistoryLimits = {
   stepMs: 10_000,

@@ -2,7 +2,7 @@ import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, text, varint, word } from '../../../base/encoding/record-shape.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import type { GetCallStatsResponse } from '../../../gen/responses.ts';
+import type { GetCallStatsResponse, GetMapResponse } from '../../../gen/responses.ts';
 import {
   addCounts,
   type CallCounts,
@@ -13,7 +13,6 @@ import {
   noCalls,
   seriesKey,
 } from './call-history.ts';
-import type { GetMapResponse } from './map-types.ts';
 import { requestAll } from './request-all.ts';
 
 interface Rows {

@@ -4,7 +4,7 @@ import { latencyBuckets, noLatency, percentileUs } from '../../../domain/latency
 import type { Holding, Quotas, SharedQuota } from '../../../domain/limits/shared-quota.ts';
 import type { CallContext } from '../../../gen/peer-queries.ts';
 import { type Figures, measures } from './figures.ts';
-import type { CallDigest, CallerTally, InstanceTally, VersionTallies } from './map-types.ts';
+import type { CallDigest, CallerTally, InstanceTally, VersionTallies } from './tallies.ts';
 import { prominence } from './prominent-calls.ts';
 
 /** A version or an instance takes about 2.5 KiB. */

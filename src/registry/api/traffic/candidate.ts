@@ -13,7 +13,15 @@ import {
   storedConditionOf,
   warmUpMarkOf,
 } from '../../../core/state-machine/codecs/view-codec.ts';
-import type { ResolvedEndpoint } from './traffic-types.ts';
+import type * as wire from '../../../gen/responses.ts';
+
+/** An instance with the endpoint at which to call it. */
+export interface ResolvedEndpoint extends Omit<RoutedEndpoint, 'cluster' | 'priority' | 'share'> {
+  /** Absent: the local cluster. */
+  readonly cluster?: string;
+}
+
+export type RoutedEndpoint = wire.ResolvedEndpoint;
 
 /** An instance, with only the fields needed to choose and call it. */
 export interface Candidate extends ResolvedEndpoint, Omit<Choosable, 'address' | 'port' | 'version'> {

@@ -18,7 +18,7 @@ import {
   callerRuleOf,
   type CallersPolicy,
 } from '../../../core/state-machine/tables/policy-table.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Candidate, candidateOf } from './candidate.ts';
 import type { RemoteInstances, RemoteReport, RemoteRequest, RemoteService, RemoteSource } from './remote-types.ts';

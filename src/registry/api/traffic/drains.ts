@@ -27,7 +27,8 @@ import {
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
 import { versionAndZoneOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
-import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
+import { executeFor, writeAllowed } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { hasNewName, underscore } from '../needed-feature.ts';

@@ -1,5 +1,5 @@
 import { matchAll } from '../../../core/filter/compile-filter.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { ClusterView } from './cluster-view.ts';
 import type { RemoteReport, RemoteRequest } from './remote-types.ts';
 import type { FallbackReport } from './traffic-types.ts';

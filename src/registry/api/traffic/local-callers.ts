@@ -5,12 +5,13 @@ import { RollcallError } from '../../../domain/errors.ts';
 import { type Holding, quotaKeyOf, type SharedQuota, type Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { StreamOpener } from '../../../core/watch/types.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { CallHistory } from './call-history.ts';
 import { CallWindow } from './call-window.ts';
 import { isSyncCopy } from './candidate.ts';
-import type { CallDigest, Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
+import type { Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
+import type { CallDigest } from './tallies.ts';
 import type { Caller } from '../types.ts';
 
 export interface LocalCallersOptions {

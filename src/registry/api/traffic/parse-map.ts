@@ -1,7 +1,7 @@
 import { type CallReasons, errorReasons, noReasons, rejectionReasons } from '../../../domain/call-reasons.ts';
 import { invalidField } from '../../../domain/errors.ts';
 import { type Latency, latencyBuckets, noLatency, timedCalls } from '../../../domain/latency.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkBytesMax,
@@ -12,7 +12,8 @@ import {
 } from '../../../domain/limits/field-checks.ts';
 import { callHistoryLimits } from './call-history.ts';
 import type { Figures } from './figures.ts';
-import type { GetCallStatsRequest, GetMapRequest, InstanceTally, ReportCallsRequest } from './map-types.ts';
+import type { GetCallStatsRequest, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { InstanceTally } from './tallies.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';

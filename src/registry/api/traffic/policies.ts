@@ -24,7 +24,8 @@ import {
   type RoutePolicy,
   type TlsPolicy,
 } from '../../../core/state-machine/tables/policy-table.ts';
-import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
+import { executeFor, writeAllowed } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { tlsRiskOf } from '../identity/caller-rules.ts';

@@ -2,7 +2,7 @@ import { percentileUs } from '../../../domain/latency.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { RecentCallsRequest } from '../../../gen/peer-queries.ts';
 import { type Figures, measures } from './figures.ts';
-import type { InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
+import type { InstanceTally, VersionTallies, VersionTally } from './tallies.ts';
 
 // Chooses the figures to keep when not all of them fit.
 

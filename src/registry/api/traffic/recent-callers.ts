@@ -5,7 +5,7 @@ import { levelAllows } from '../../../domain/feature-levels.ts';
 import { lookupInterfaces, recentCallerLimits } from '../../../domain/recent-caller.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { Caller } from '../types.ts';
 import { requestAll } from './request-all.ts';
 import type * as wire from '../../../gen/responses.ts';

@@ -5,10 +5,9 @@ import { levelAllows } from '../../../domain/feature-levels.ts';
 import { latencyBuckets, percentileUs, timedCalls } from '../../../domain/latency.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { RecentFigures, RecentStats } from '../../../gen/responses.ts';
-import type { FollowHub } from '../follow/follow-hub.ts';
-import { ageMsMax, type CallWindow, callWindowLimits } from './call-window.ts';
+import { ageMsMax, type CallWindow, callWindowLimits, type Filtering } from './call-window.ts';
 import { addFigures, type Figures, fromPeer, noFigures, sumOf } from './figures.ts';
-import type { InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
+import type { InstanceTally, VersionTallies, VersionTally } from './tallies.ts';
 import { fitting } from './prominent-calls.ts';
 import { type PeerQuery, requestAll } from './request-all.ts';
 
@@ -55,7 +54,7 @@ export class RecentCalls {
   readonly #clock: Clock;
   #cached: { readonly calls: ClusterCalls; readonly untilMs: number } | undefined;
 
-  constructor(replica: Replica, window: Pick<CallWindow, 'read'>, follows: Pick<FollowHub, 'filtering'>, clock: Clock) {
+  constructor(replica: Replica, window: Pick<CallWindow, 'read'>, follows: { filtering(): Filtering }, clock: Clock) {
     this.#clock = clock;
     this.#replica = replica;
     replica.onQuery('recent-calls', async (_from, bytes) => {

@@ -3,8 +3,7 @@ import type { CallableSet } from '../../../domain/routing/callable-set.ts';
 import { type ChoiceOptions, chooseInstances } from '../../../domain/routing/choose-instances.ts';
 import { calledNow } from '../../../domain/routing/fallback.ts';
 import { hasPlannedShares, millionths, routingAnswer, type RoutingTarget } from '../../../domain/routing/routing.ts';
-import type { Candidate } from './candidate.ts';
-import type { RoutedEndpoint } from './traffic-types.ts';
+import type { Candidate, RoutedEndpoint } from './candidate.ts';
 
 type Endpoints = ReadonlyMap<Candidate, RoutedEndpoint>;
 

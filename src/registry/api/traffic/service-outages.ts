@@ -10,7 +10,7 @@ import {
 } from '../../../core/state-machine/tables/missing-table.ts';
 import { failOpenOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import type { FailingService } from '../../health/failing-services.ts';
-import { serviceTarget } from '../allowed-commands.ts';
+import { serviceTarget } from '../../auth/permissions.ts';
 import type { ServiceView } from './service-view.ts';
 
 const outageLimits = {

@@ -10,12 +10,13 @@ import {
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
-import type { ResolveRequest } from './traffic-types.ts';
+import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import type { ViewMatcher } from '../../../core/filter/types.ts';
 import { countMissing, missingTableName } from '../../../core/state-machine/tables/missing-table.ts';
 import { missingCandidates, missingRevision } from './missing-instances.ts';
 
 /** Which instances of a service callers want. */
-export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'> & WantedEndpoint;
+export type SetQuery = ServiceName & WantedEndpoint & { readonly matcher: ViewMatcher };
 
 /** The instances that match a SetQuery, ready to choose from. */
 export interface ServiceSet {

@@ -1,5 +1,5 @@
 import type { Access } from '../../auth/access.ts';
-import type { GuardedMethod } from '../../auth/permissions.ts';
+import { type GuardedMethod, serviceTarget } from '../../auth/permissions.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { invalidField } from '../../../domain/errors.ts';
 import type { Random } from '../../../base/random.ts';
@@ -13,7 +13,6 @@ import { policyOf, policyTableName } from '../../../core/state-machine/tables/po
 import { GuardedCalls } from '../rollout/guarded-calls.ts';
 import { Guards } from '../rollout/guards.ts';
 import { Admission } from '../admission.ts';
-import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { CallMap, type SecureEdges } from './call-map.ts';
 import { CallStats } from './call-stats.ts';
@@ -28,13 +27,8 @@ import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type {
-  GetCallStatsRequest,
-  GetMapResponse,
-  GetMapRequest,
-  ReportCallsRequest,
-  VersionTally,
-} from './map-types.ts';
+import type { GetCallStatsRequest, GetMapRequest, GetMapResponse, ReportCallsRequest } from './map-types.ts';
+import type { VersionTally } from './tallies.ts';
 import { changePolicy, readPolicies } from './policies.ts';
 import { type NoteLookup, RecentCallers } from './recent-callers.ts';
 import { RecentCalls } from './recent-calls.ts';

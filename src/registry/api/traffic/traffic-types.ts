@@ -3,6 +3,7 @@ import type { CheckReport } from '../../health/types.ts';
 import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
+import type { RoutedEndpoint } from './candidate.ts';
 import type { Freshness } from '../fresh-state.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Header, WithHeader } from '../types.ts';
@@ -23,14 +24,6 @@ export interface ResolveRequest extends ServiceName, Freshness {
   /** As in ClusterQuery. */
   readonly cluster?: string;
 }
-
-/** An instance with the endpoint at which to call it. */
-export interface ResolvedEndpoint extends Omit<RoutedEndpoint, 'cluster' | 'priority' | 'share'> {
-  /** Absent: the local cluster. */
-  readonly cluster?: string;
-}
-
-export type RoutedEndpoint = wire.ResolvedEndpoint;
 
 export interface ResolveResult {
   readonly header: Header;
