@@ -5,7 +5,7 @@ import { movedDeclarations, publicModules } from './scripts/build/public-modules
 export default {
   entry: [
     'src/cli/{launcher.cts,main.ts}!',
-    'src/server/{consensus,reader}-worker.ts!',
+    'src/server/threads/{consensus,reader}-worker.ts!',
     'src/base/system-program.ts!',
     'src/testkit/index.ts!',
     'src/cli/executable/{level,packages}.ts!',

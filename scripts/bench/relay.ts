@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { RequestOptions } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createCa, issue } from '../../src/server/certificate-authority.ts';
+import { createCa, issue } from '../../src/server/tls/certificate-authority.ts';
 import { startRegistry } from '../../src/testkit/index.ts';
 import { runCommand } from '../../test/kit/processes/command.ts';
 import { freePorts } from '../../test/kit/fixtures/free-ports.ts';

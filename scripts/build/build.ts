@@ -24,8 +24,8 @@ const programs = {
   'cli/member': 'src/cli/main.ts',
   'cli/agent': 'src/cli/main.ts',
   'cli/hcl': 'js-hcl-parser',
-  'server/consensus-worker': 'src/server/consensus-worker.ts',
-  'server/reader-worker': 'src/server/reader-worker.ts',
+  'server/consensus-worker': 'src/server/threads/consensus-worker.ts',
+  'server/reader-worker': 'src/server/threads/reader-worker.ts',
   'base/system-program': 'src/base/system-program.ts',
   'testkit/library': 'src/testkit/index.ts',
 };
@@ -37,7 +37,7 @@ const withoutMember: Plugin = {
     const server =
       'config|config-schema|former-state|member-rules|restored-content|run-member|serving-thread|stopped-member';
     const others = 'sync/(?:config|once|run-sync)|authority|restoration';
-    const late = new RegExp(`/(?:server/(?:${server})|gateway/\\w[\\w-]*|${others})\\.ts$`);
+    const late = new RegExp(`/(?:server/(?:\\w+/)?(?:${server})|gateway/\\w[\\w-]*|${others})\\.ts$`);
     build.onResolve({ filter: late }, ({ path }) => ({ path: path.replace(/\.ts$/, '.js'), external: true }));
   },
 };

@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Readable } from 'node:stream';
-import { applyLimits } from './registry/apply-limits.ts';
+import { applyLimits } from './apply/apply-limits.ts';
 import type { CliIo } from './context.ts';
 import { CliError, exitCodes } from './exit-codes.ts';
 

@@ -20,7 +20,7 @@ import { fromStatus } from './convert.ts';
 import { discover, listNamespaces, listServices } from './calls/discovery.ts';
 import { FollowStream } from './follow/follow-stream.ts';
 import { grpcChannels } from './connection/grpc-channel.ts';
-import { identityFrom } from './identity/identity-options.ts';
+import { identityFrom } from './mutual-tls/identity-options.ts';
 import { checkTimeout, checkWithin } from './input-checks.ts';
 import { checkWatchOptions } from './watch/watch-checks.ts';
 import { fromActivity } from './admin/member-activity.ts';

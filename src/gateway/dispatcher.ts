@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../base/clock.ts';
-import type { CalledEndpoint } from '../client/identity/mutual-tls.ts';
+import type { CalledEndpoint } from '../client/mutual-tls/mutual-tls.ts';
 import type { StreamingResponse, Prepare, Send } from './http/instance-response.ts';
 import { InstanceProblem, Problem, retrySoonHeaders } from './problem.ts';
 import { readBody } from './http/request-body.ts';

@@ -15,7 +15,7 @@ import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { openCallers } from './caller-tokens.ts';
 import { RateLimit } from './known-callers.ts';
 import { type CertificateFiles, openCertificate } from './listener/certificate-files.ts';
-import type { IdentityKeeper } from '../identity/identity-keeper.ts';
+import type { IdentityKeeper } from '../identity-keeper/identity-keeper.ts';
 import type { GatewayConfig } from './config.ts';
 import { multiplexProtocols } from './listener/protocol-multiplexer.ts';
 import type { CallReport } from './telemetry/call-record.ts';

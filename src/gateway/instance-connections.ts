@@ -3,7 +3,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectSecurely, type ConnectionOptions } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
-import type { MutualTls } from '../client/identity/mutual-tls.ts';
+import type { MutualTls } from '../client/mutual-tls/mutual-tls.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { setConnectTimer } from './connected.ts';
 import { http2Limits } from './listener/http2-server.ts';

@@ -1,9 +1,9 @@
 import { hostname } from 'node:os';
 import type { Clock } from '../base/clock.ts';
 import type { RollcallClient } from '../client/client.ts';
-import type { IdentityPaths } from '../client/identity/identity-files.ts';
-import { identityPathsIn } from '../identity/identity-directory.ts';
-import { IdentityKeeper } from '../identity/identity-keeper.ts';
+import type { IdentityPaths } from '../client/mutual-tls/identity-files.ts';
+import { identityPathsIn } from '../identity-keeper/identity-directory.ts';
+import { IdentityKeeper } from '../identity-keeper/identity-keeper.ts';
 import type { GatewayConfig } from './config.ts';
 
 /** Empty paths: the gateway has no identity in its configuration. */

@@ -1,7 +1,7 @@
 import { callFailure } from '../domain/call-failure.ts';
 import { httpStatuses } from '../base/net/http-statuses.ts';
 import type { ClientCode, ClientError } from '../client/client-error.ts';
-import type { CalledEndpoint } from '../client/identity/mutual-tls.ts';
+import type { CalledEndpoint } from '../client/mutual-tls/mutual-tls.ts';
 
 /** The error for a request that the gateway rejects or cannot forward, with advice for the caller. */
 export class Problem extends Error {

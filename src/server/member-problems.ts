@@ -8,7 +8,7 @@ import { checkLimitations } from '../frontends/consul/consul-health.ts';
 import { existingIndexIn } from '../frontends/consul/registrations/registered.ts';
 import type { OmittedInstances } from '../frontends/dns/hosts/omitted-instances.ts';
 import { serviceTarget } from '../registry/auth/permissions.ts';
-import { stateOf } from '../registry/api/registry/health-tally.ts';
+import { stateOf } from '../registry/health/health-tally.ts';
 import { type Finding, finding, namesOf, shortName } from '../registry/problems/finding.ts';
 import { ownIdentityFindings, ruleFindings } from '../registry/problems/identity-findings.ts';
 import { Incidents } from '../registry/problems/incidents.ts';

@@ -8,9 +8,9 @@ import type { AccessDenial } from '../registry/auth/access.ts';
 import { type Finding, finding } from '../registry/problems/finding.ts';
 import { Incidents } from '../registry/problems/incidents.ts';
 import type { OwnFacts } from '../registry/problems/monitor.ts';
-import type { MemberConfig } from './config.ts';
+import type { MemberConfig } from './config/config.ts';
 import { isCorruption } from './telemetry/replica-metrics.ts';
-import type { TlsFiles } from './tls-files.ts';
+import type { TlsFiles } from './tls/tls-files.ts';
 
 export interface ProcessFactsOptions {
   readonly config: MemberConfig;

@@ -1,7 +1,7 @@
 import { SystemClock } from '../base/system-clock.ts';
 import { duplicateSignalMs, withoutDuplicateSignals } from '../base/system-signals.ts';
 import { openLog } from '../daemon/telemetry/logger.ts';
-import type { MemberConfig } from './config.ts';
+import type { MemberConfig } from './config/config.ts';
 import { logGraceMs, MemberRun } from './member-run.ts';
 import type { RunOptions } from './run-options.ts';
 

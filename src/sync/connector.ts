@@ -1,7 +1,7 @@
 // The interface between a sync and a registry, including Rollcall itself.
 import type { Endpoint } from '../client/types.ts';
 import { mapConcurrently } from './map-concurrently.ts';
-import type { ConsulDetails } from './registries/consul-details.ts';
+import type { ConsulDetails } from './registries/consul/consul-details.ts';
 
 /** A source instance, named as in its own registry. */
 export interface Original {

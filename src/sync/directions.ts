@@ -5,21 +5,21 @@ import type { Source, Target } from './connector.ts';
 import type { Kind } from './kinds.ts';
 import type { SyncDirection } from './mirror.ts';
 import { ServiceNames } from './names.ts';
-import { ConsulSource } from './registries/consul-source.ts';
-import { ConsulTarget } from './registries/consul-target.ts';
-import { EtcdSource } from './registries/etcd-source.ts';
-import { EtcdTarget } from './registries/etcd-target.ts';
-import { eurekaSource } from './registries/eureka-source.ts';
-import { EurekaTarget } from './registries/eureka-target.ts';
-import { KubernetesSource } from './registries/kubernetes-source.ts';
-import { KubernetesTarget } from './registries/kubernetes-target.ts';
-import { nacosSource } from './registries/nacos-source.ts';
-import { NacosTarget } from './registries/nacos-target.ts';
+import { ConsulSource } from './registries/consul/consul-source.ts';
+import { ConsulTarget } from './registries/consul/consul-target.ts';
+import { EtcdSource } from './registries/etcd/etcd-source.ts';
+import { EtcdTarget } from './registries/etcd/etcd-target.ts';
+import { eurekaSource } from './registries/eureka/eureka-source.ts';
+import { EurekaTarget } from './registries/eureka/eureka-target.ts';
+import { KubernetesSource } from './registries/kubernetes/kubernetes-source.ts';
+import { KubernetesTarget } from './registries/kubernetes/kubernetes-target.ts';
+import { nacosSource } from './registries/nacos/nacos-source.ts';
+import { NacosTarget } from './registries/nacos/nacos-target.ts';
 import { type Remote, RemoteHttp } from './registries/remote-http.ts';
-import { RollcallSource } from './registries/rollcall-source.ts';
-import { RollcallTarget } from './registries/rollcall-target.ts';
-import { ZooKeeperSource } from './registries/zookeeper-source.ts';
-import { ZooKeeperTarget } from './registries/zookeeper-target.ts';
+import { RollcallSource } from './registries/rollcall/rollcall-source.ts';
+import { RollcallTarget } from './registries/rollcall/rollcall-target.ts';
+import { ZooKeeperSource } from './registries/zookeeper/zookeeper-source.ts';
+import { ZooKeeperTarget } from './registries/zookeeper/zookeeper-target.ts';
 
 const sources: Readonly<Record<Kind, (remote: Remote) => Source>> = {
   consul: (remote) => new ConsulSource(remote),

@@ -1,7 +1,7 @@
 // A server process of the grpc-calls benchmark. It registers its gRPC servers through one session.
 import { setTimeout as pause } from 'node:timers/promises';
 import { type sendUnaryData, Server, ServerCredentials } from '@grpc/grpc-js';
-import { watchersBehind } from '../../../src/cli/registry/acknowledgement.ts';
+import { watchersBehind } from '../../../src/cli/drain/acknowledgement.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { type Replacement, service, serviceName } from './service.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type * as z from 'zod';
 import { agentKeys } from '../../../src/agent/config/known-keys.ts';
 import { gatewaySchema } from '../../../src/gateway/config.ts';
-import { configSchema } from '../../../src/server/config-schema.ts';
+import { configSchema } from '../../../src/server/config/config-schema.ts';
 import { syncSchema } from '../../../src/sync/config.ts';
 import { agentDescriptions, agentRows } from './agent-keys.ts';
 import { code, page, prose, table } from './markdown.ts';

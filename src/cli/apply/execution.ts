@@ -2,7 +2,7 @@
 import { ClientError } from '../../client/client-error.ts';
 import { appliedLimits, objectText } from '../../domain/applied.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import { applyLimits } from '../registry/apply-limits.ts';
+import { applyLimits } from './apply-limits.ts';
 import { type Group, groupBy, inBatches, mapConcurrently } from './batches.ts';
 import { phases } from './comparison.ts';
 import type { Job } from './plan.ts';

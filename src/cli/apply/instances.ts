@@ -5,7 +5,7 @@ import type { HealthCheck, Instance } from '../../client/types.ts';
 import { type ObjectName, objectText, serviceOfObject } from '../../domain/applied.ts';
 import { originOf } from '../../domain/instances/copy-marks.ts';
 import type { NamedService } from '../../domain/security/spiffe-id.ts';
-import type { Declared } from '../registry/apply-file.ts';
+import type { Declared } from './apply-file.ts';
 import { formatEndpoint } from '../values.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { type Comparing, type Comparison, type Content, contentOf, type Obstacle } from './comparison.ts';

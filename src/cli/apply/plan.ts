@@ -8,7 +8,7 @@ import { appliedLimits, type AppliedRecord, type ObjectName, objectText } from '
 import { type Feature, featureLevels, levelAllows } from '../../domain/feature-levels.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { applyLimits } from '../registry/apply-limits.ts';
+import { applyLimits } from './apply-limits.ts';
 import { groupBy, inBatches, mapConcurrently } from './batches.ts';
 import type { Comparison } from './comparison.ts';
 import { type Declarations, othersOf } from './declarations.ts';

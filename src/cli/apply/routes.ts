@@ -7,7 +7,7 @@ import type { Instance } from '../../client/types.ts';
 import { objectText, serviceOfObject } from '../../domain/applied.ts';
 import { servesAny, type VersionShare } from '../../domain/routing/guarded-route.ts';
 import { type VersionCalls, versionCalls } from '../../format/route-text.ts';
-import { unknownVersionLines } from '../registry/route-warnings.ts';
+import { unknownVersionLines } from '../policies/route-warnings.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { instanceName } from './instances.ts';
 import type { StoredPolicies } from './policies.ts';

@@ -6,9 +6,9 @@ import type { RollcallClient } from '../../client/client.ts';
 import type { Problem, ProblemsListed } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { tooOldFor } from '../registry/all-namespaces.ts';
-import { checkGivenService } from '../registry/instance-options.ts';
-import { unknownService } from '../registry/read-commands.ts';
+import { tooOldFor } from '../instances/all-namespaces.ts';
+import { checkGivenService } from '../instances/instance-options.ts';
+import { unknownService } from '../instances/read-commands.ts';
 import { onceComputed, openProblems, seenFrom } from './problem-list.ts';
 
 const examples = `

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { configuredIdOf } from '../../domain/member-ids.ts';
-import type { OwnState } from '../../server/former-state.ts';
-import type { MemberConfig } from '../../server/config.ts';
-import type { StoppedMember } from '../../server/stopped-member.ts';
+import type { OwnState } from '../../server/backups/former-state.ts';
+import type { MemberConfig } from '../../server/config/config.ts';
+import type { StoppedMember } from '../../server/storage/stopped-member.ts';
 import { RollcallClient } from '../../client/client.ts';
 import type { MemberReport } from '../../client/types.ts';
 import { formatDateTime } from '../access/credential-text.ts';
@@ -59,7 +59,7 @@ async function recover(
   const { io, output } = context;
   const config = await memberConfigFrom(file, io);
   const { memberId } = config;
-  const { withOwnState } = await import('../../server/former-state.ts');
+  const { withOwnState } = await import('../../server/backups/former-state.ts');
   const made = await withMemberDirectory(config, dryRun === true, async ({ begin, check, storage }) => {
     await checkUsable(config, storage);
     return withOwnState(storage, config.storage.skipEntries, async (own) => {
@@ -129,7 +129,7 @@ async function checkAllSurveyed(
   own: OwnState,
   reports: readonly MemberReport[],
 ): Promise<void> {
-  const { listeningMembers } = await import('../../server/listening-members.ts');
+  const { listeningMembers } = await import('../../server/listeners/listening-members.ts');
   const surveyed = new Set(reports.map(({ memberId }) => configuredIdOf(memberId)));
   const silent = own.voters.filter(
     ({ directoryId, id }) => directoryId !== own.directoryId && !surveyed.has(configuredIdOf(id)),

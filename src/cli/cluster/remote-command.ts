@@ -13,7 +13,7 @@ import { fileReadError } from '../input-file.ts';
 import { tableLines } from '../output/output.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { writtenBy } from '../output/written-by.ts';
-import { serviceText } from '../registry/policy-list.ts';
+import { serviceText } from '../policies/policy-list.ts';
 import { parseServers, single } from '../values.ts';
 
 const addExamples = `

@@ -5,7 +5,7 @@ import type { JsonFields } from '../output/json-documents.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
 import { openProblems } from './problem-list.ts';
-import { serviceText } from '../registry/policy-list.ts';
+import { serviceText } from '../policies/policy-list.ts';
 import type { ServiceOutage } from '../../domain/instances/service-outage.ts';
 import { counted } from '../../base/text/quantities.ts';
 

@@ -2,8 +2,8 @@ import { type Command, Option } from 'commander';
 import { FileError, textOf } from '../../base/text/file-text.ts';
 import { valuesFor } from '../../client/config/config-release.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
-import { applyLimits } from '../registry/apply-limits.ts';
-import { invalidFileError } from '../registry/apply-command.ts';
+import { applyLimits } from '../apply/apply-limits.ts';
+import { invalidFileError } from '../apply/apply-command.ts';
 import { importKeys, type ImportFlags } from './config-import.ts';
 import { isHidden, printableLine, revealText } from './config-text.ts';
 import { noSchemaText, withChangeOptions } from './config-writes.ts';
@@ -11,7 +11,7 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { bytesOf } from '../input-file.ts';
 import type { KeyFile, KeyFormat } from './key-file.ts';
 import { counted } from '../../base/text/quantities.ts';
-import { notePartialList } from '../registry/all-namespaces.ts';
+import { notePartialList } from '../instances/all-namespaces.ts';
 
 interface ExportFlags {
   readonly prefix?: string;

@@ -11,7 +11,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { counted, formatBytes } from '../../base/text/quantities.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
-import { inNamespaces, listedNamespace, namespaceColumns, notePartialList } from '../registry/all-namespaces.ts';
+import { inNamespaces, listedNamespace, namespaceColumns, notePartialList } from '../instances/all-namespaces.ts';
 import { parseInteger } from '../values.ts';
 
 interface ReadFlags {

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { RollcallClient } from '../../client/client.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { ifAvailable } from '../registry/all-namespaces.ts';
+import { ifAvailable } from '../instances/all-namespaces.ts';
 import { pathOf, policyLists, spanningLists } from './aliases.ts';
 import { listWords, removeWords } from './spellings.ts';
 

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { failOpenModes } from '../../domain/routing/callable-set.ts';
 import { guardStates } from '../../domain/routing/guarded-route.ts';
 import { zoneModes } from '../../domain/routing/zone-loads.ts';
-import { rolloutOutcomes } from '../registry/run-rollout.ts';
+import { rolloutOutcomes } from '../rollout/run-rollout.ts';
 import {
   recentCaller,
   responseFields,

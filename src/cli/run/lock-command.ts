@@ -8,9 +8,9 @@ import { contextOf, withRetryNotices, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { LockRunner } from './lock-runner.ts';
 import { ownerText } from './lock-text.ts';
-import { inNamespaces, listedNamespace, namespaceCells, notePartialList } from '../registry/all-namespaces.ts';
+import { inNamespaces, listedNamespace, namespaceCells, notePartialList } from '../instances/all-namespaces.ts';
 import { listWords } from '../habits/spellings.ts';
-import { type ConsistencyFlags, readOptions, withReadOptions } from '../registry/read-commands.ts';
+import { type ConsistencyFlags, readOptions, withReadOptions } from '../instances/read-commands.ts';
 import { checkTtl, durationOption } from '../values.ts';
 
 const lockExamples = `

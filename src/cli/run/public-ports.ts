@@ -1,5 +1,5 @@
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { listeners } from '../../identity/relay/listeners.ts';
+import { listeners } from '../../relay/listeners.ts';
 
 /** The TCP ports beyond loopback on which the descendants of this process listen. Empty where Linux does not tell. */
 export async function publicPorts(pid: number): Promise<number[]> {

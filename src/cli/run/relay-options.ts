@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { isLoopback } from '../../base/net/loopback.ts';
-import type { IdentityPaths } from '../../client/identity/identity-files.ts';
+import type { IdentityPaths } from '../../client/mutual-tls/identity-files.ts';
 import type { Endpoint, HealthCheck, InstanceInput } from '../../client/types.ts';
 import { relayHealthPath, relayKey } from '../../domain/security/relays.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { type ForeignFlags, foreignPathsOf, withForeignOptions } from '../identity/keeper-options.ts';
+import { type ForeignFlags, foreignPathsOf, withForeignOptions } from '../secure-calls/keeper-options.ts';
 import { collecting } from '../values.ts';
 import { addressOf, type Check } from './local-check.ts';
 

@@ -10,9 +10,9 @@ import { parseCheck } from './local-check.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, environmentFor, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { withHealthOptions } from '../registry/health-option.ts';
-import type { InstanceFlags } from '../registry/instance-options.ts';
-import { instanceOf, withInstanceOptions } from '../registry/instance-options.ts';
+import { withHealthOptions } from '../instances/health-option.ts';
+import type { InstanceFlags } from '../instances/instance-options.ts';
+import { instanceOf, withInstanceOptions } from '../instances/instance-options.ts';
 import {
   addIdentityOptions,
   checkNotRelayed,
@@ -27,7 +27,7 @@ import { type ConfigPlan, RunConfig } from './run-config.ts';
 import { type RunPlan, withVariables } from './run-plan.ts';
 import { Supervisor } from './run-supervisor.ts';
 import { checkTtl, collecting, durationOption, parseEndpoint, parseInteger } from '../values.ts';
-import { noteVersion } from '../registry/version-text.ts';
+import { noteVersion } from '../instances/version-text.ts';
 
 const examples = `
 The environment of CMD has ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE and

@@ -4,7 +4,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { InstanceKey, Watcher } from '../../client/types.ts';
-import { type AwaitedRevision, watchersBehind, watcherText } from '../registry/acknowledgement.ts';
+import { type AwaitedRevision, watchersBehind, watcherText } from '../drain/acknowledgement.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { runTimes } from './run-plan.ts';
 import type { Presence } from './run-presence.ts';

@@ -10,15 +10,15 @@ import {
   type RelayState,
   unrelayedKey,
 } from '../../domain/security/relays.ts';
-import { identityVariables } from '../../identity/environment.ts';
-import { IdentityError } from '../../identity/identity-directory.ts';
-import { IdentityKeeper } from '../../identity/identity-keeper.ts';
-import { ownCertificateOf } from '../../identity/own-certificate.ts';
-import { CallerLog } from '../../identity/relay/caller-log.ts';
-import { claimPort } from '../../identity/relay/port-claim.ts';
-import { Relay } from '../../identity/relay/relay.ts';
+import { identityVariables } from '../../identity-keeper/environment.ts';
+import { IdentityError } from '../../identity-keeper/identity-directory.ts';
+import { IdentityKeeper } from '../../identity-keeper/identity-keeper.ts';
+import { ownCertificateOf } from '../../identity-keeper/own-certificate.ts';
+import { CallerLog } from '../../relay/caller-log.ts';
+import { claimPort } from '../../relay/port-claim.ts';
+import { Relay } from '../../relay/relay.ts';
 import { type CliContext, clockOf } from '../context.ts';
-import { identityFailure } from '../identity/keeper-options.ts';
+import { identityFailure } from '../secure-calls/keeper-options.ts';
 import { downReason } from './down-reason.ts';
 import { type NetworkCheck, runCheck } from './local-check.ts';
 import { publicPorts } from './public-ports.ts';

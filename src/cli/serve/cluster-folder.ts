@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pemParts } from '../../base/text/pem.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { shellQuote } from '../../format/shell-quote.ts';
-import { type Issued, issue, createCa } from '../../server/certificate-authority.ts';
+import { type Issued, issue, createCa } from '../../server/tls/certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { MemberFiles } from './member-files.ts';
 import { certificateMode, keyMode, randomTag, replaceFile, writePair } from './pem-files.ts';

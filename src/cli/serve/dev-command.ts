@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { FileError } from '../../base/text/file-text.ts';
-import type { MemberConfig } from '../../server/config.ts';
+import type { MemberConfig } from '../../server/config/config.ts';
 import type { ReadyInfo } from '../../server/run-options.ts';
-import { startWorkerEarly } from '../../server/worker-start.ts';
+import { startWorkerEarly } from '../../server/threads/worker-start.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -69,7 +69,7 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
 }
 
 async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, ports: Ports): Promise<number> {
-  const { memberConfigOf } = await import('../../server/config.ts');
+  const { memberConfigOf } = await import('../../server/config/config.ts');
   const { runMember } = await import('../../server/run-member.ts');
   const shop = demo && new (await import('./demo/demo-shop.ts')).DemoShop();
   const { workingDirectory } = context.io;

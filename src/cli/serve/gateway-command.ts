@@ -4,7 +4,7 @@ import { isListenError, listenErrorText } from '../../base/net/listen-error.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { CliIo } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { identityFailure } from '../identity/keeper-options.ts';
+import { identityFailure } from '../secure-calls/keeper-options.ts';
 
 const examples = `
 Examples:

@@ -1,6 +1,6 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Issued } from '../../server/certificate-authority.ts';
+import type { Issued } from '../../server/tls/certificate-authority.ts';
 
 export const keyMode = 0o600;
 export const certificateMode = 0o644;

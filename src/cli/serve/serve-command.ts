@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { startWorkerEarly } from '../../server/worker-start.ts';
+import { startWorkerEarly } from '../../server/threads/worker-start.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -52,7 +52,7 @@ export function addServeCommand(program: Command, io: CliIo, done: (exitCode: nu
 }
 
 async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<number> {
-  const { joinServingThread, runInServingThread } = await import('../../server/serving-thread.ts');
+  const { joinServingThread, runInServingThread } = await import('../../server/threads/serving-thread.ts');
   const given = joinServingThread();
   const config = given ?? (await memberConfigFrom(flags.config, io));
   const servers = [...new Set(flags.join?.flat() ?? config.join)];

@@ -2,8 +2,8 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootIdOf } from '../../domain/security/chains.ts';
-import { createCa, createIssuer, type Issued } from '../../server/certificate-authority.ts';
-import { issuerFileName } from '../../server/issuer-file.ts';
+import { createCa, createIssuer, type Issued } from '../../server/tls/certificate-authority.ts';
+import { issuerFileName } from '../../server/tls/issuer-file.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { randomTag, replaceFile, writePair } from './pem-files.ts';
 

@@ -1,6 +1,6 @@
 import { StorageError } from '../../domain/errors.ts';
-import type { MemberConfig } from '../../server/config.ts';
-import type { StoppedMember } from '../../server/stopped-member.ts';
+import type { MemberConfig } from '../../server/config/config.ts';
+import type { StoppedMember } from '../../server/storage/stopped-member.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
 /**
@@ -13,7 +13,7 @@ export async function withMemberDirectory<R>(
   isDryRun: boolean,
   use: (member: StoppedMember) => Promise<R>,
 ): Promise<R> {
-  const { withStoppedMember } = await import('../../server/stopped-member.ts');
+  const { withStoppedMember } = await import('../../server/storage/stopped-member.ts');
   return withStoppedMember(config, isDryRun, use).catch((error: unknown) => {
     if (!(error instanceof StorageError)) throw error;
     const isRejected = error.kind === 'refused';

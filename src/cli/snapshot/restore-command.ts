@@ -98,7 +98,7 @@ async function restoreNewCluster(
       `${file} has ${counted(counts.instances, 'instance')} and ${counted(counts.keys, 'key')}, as of ${time}.`,
     );
     output.message('It lacks any writes that the cluster acknowledged after that.');
-    const { readBackupState } = await import('../../server/former-state.ts');
+    const { readBackupState } = await import('../../server/backups/former-state.ts');
     const former = await readBackupState(resolve(io.workingDirectory, file));
     check(former);
     return dryRun === true ? undefined : begin(former, revokeTokens === true);

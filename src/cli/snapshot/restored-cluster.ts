@@ -1,5 +1,5 @@
-import type { NewCluster } from '../../server/new-cluster.ts';
-import type { MemberConfig } from '../../server/config.ts';
+import type { NewCluster } from '../../server/backups/new-cluster.ts';
+import type { MemberConfig } from '../../server/config/config.ts';
 import { dateOf } from '../access/credential-text.ts';
 import type { CliContext } from '../context.ts';
 import { counted } from '../../base/text/quantities.ts';
@@ -10,7 +10,7 @@ export async function showRestored(
   cluster: NewCluster,
   { dataDirectory, clientAddress: joinAddress, memberId }: MemberConfig,
 ): Promise<void> {
-  const { contentOf } = await import('../../server/restored-content.ts');
+  const { contentOf } = await import('../../server/backups/restored-content.ts');
   const content = contentOf(cluster);
   const { omittedIds, removedIds } = cluster.members;
   const voters = cluster.members.voters.map(({ id }) => id);

@@ -4,7 +4,7 @@ import { printableJson } from '../../base/text/printable.ts';
 import { checkWithin } from '../../client/input-checks.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { checkGivenService } from '../registry/instance-options.ts';
+import { checkGivenService } from '../instances/instance-options.ts';
 import { parseInteger } from '../values.ts';
 import { type EntryOptions, isDnsName, labelValue, serviceEntry } from './service-entry.ts';
 

@@ -4,7 +4,7 @@ import type { Outcome } from '../../domain/balance/balancer.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { SystemRandom } from '../../base/system-random.ts';
 import type { RollcallClient } from '../client.ts';
-import type { MutualTls } from '../identity/mutual-tls.ts';
+import type { MutualTls } from '../mutual-tls/mutual-tls.ts';
 import { clientLimits } from '../limits.ts';
 import type { ResolverOptions } from '../resolve/resolver-types.ts';
 import type { ServiceResolver } from '../resolve/service-resolver.ts';

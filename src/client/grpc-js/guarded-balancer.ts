@@ -1,6 +1,6 @@
 import type { experimental, LoadBalancingConfig, Metadata } from '@grpc/grpc-js';
 import { isErrorReason, reasonOfGrpcStatus } from '../../domain/balance/outcome.ts';
-import type { MutualTls } from '../identity/mutual-tls.ts';
+import type { MutualTls } from '../mutual-tls/mutual-tls.ts';
 import type { BalancerArguments, Grpc } from './grpc-module.ts';
 import { observedPicker, type ObservedService } from './observed-picker.ts';
 import { secureSubchannel } from './secure-subchannel.ts';

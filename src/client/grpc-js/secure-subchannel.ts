@@ -1,6 +1,6 @@
 import type { ChannelCredentials, experimental } from '@grpc/grpc-js';
 import { wrongIdentityCode } from '../../domain/call-failure.ts';
-import type { MutualTls } from '../identity/mutual-tls.ts';
+import type { MutualTls } from '../mutual-tls/mutual-tls.ts';
 import type { Grpc } from './grpc-module.ts';
 
 type Create = experimental.ChannelControlHelper['createSubchannel'];

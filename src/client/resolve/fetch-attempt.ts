@@ -6,7 +6,7 @@ import { isError } from '../../base/is-error.ts';
 import { type AttemptReason, isEventStream, reasonOfHttpStatus } from '../../domain/balance/outcome.ts';
 import { isUnavailable } from '../../domain/balance/retries.ts';
 import { callFailure, reasonOfError } from '../../domain/call-failure.ts';
-import type { MutualAgents } from '../identity/mutual-agents.ts';
+import type { MutualAgents } from '../mutual-tls/mutual-agents.ts';
 import { type LinkedSignal, linkSignals } from '../linked-signal.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
 import type { StreamedBody } from './streamed-body.ts';

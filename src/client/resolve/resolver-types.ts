@@ -2,7 +2,7 @@ import type { ConnectionOptions } from 'node:tls';
 import type { Outcome, Policy, Wish } from '../../domain/balance/balancer.ts';
 import type { ResolvedEndpoint, ResolveOptions } from '../traffic/traffic-types.ts';
 import type { ClientError } from '../client-error.ts';
-import type { MutualTls } from '../identity/mutual-tls.ts';
+import type { MutualTls } from '../mutual-tls/mutual-tls.ts';
 
 /** Options shared with `resolve` have the same meaning. Without `limit`, all instances are called. */
 export interface ResolverOptions

@@ -6,7 +6,7 @@ import { type CallSpan, tracedMethod } from '../../domain/call-span.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { Attempts, type Picking } from './attempts.ts';
 import { ClientError } from '../client-error.ts';
-import { MutualAgents } from '../identity/mutual-agents.ts';
+import { MutualAgents } from '../mutual-tls/mutual-agents.ts';
 import { type Attempt, attemptAt, type FetchCall, named, report, wasNotSent } from './fetch-attempt.ts';
 import { forgivingAgent } from './forgiving-socket.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';

@@ -1,7 +1,7 @@
 import { type CallableSet, filteredSet } from '../../domain/routing/callable-set.ts';
 import { consulWeightUnit } from '../../domain/instances/registration-source.ts';
 import { priorities, routingAnswer } from '../../domain/routing/routing.ts';
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
+import type { Candidate } from '../../registry/routing/candidate.ts';
 import type { ServiceEntry } from './shapes.ts';
 
 /** The largest scaled weight. HAProxy, which templates feed with these weights, accepts no more. */

@@ -1,7 +1,7 @@
 import type { CallableSet } from '../../domain/routing/callable-set.ts';
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
-import { assertKnown } from '../../registry/api/traffic/cluster-view.ts';
+import type { Candidate } from '../../registry/routing/candidate.ts';
+import type { ClusterView } from '../../registry/routing/cluster-view.ts';
+import { assertKnown } from '../../registry/routing/cluster-view.ts';
 import { untilCalled } from '../../base/until-called.ts';
 import { matchAll } from '../../core/filter/compile-filter.ts';
 import { rollcall } from '../../gen/rollcall.js';

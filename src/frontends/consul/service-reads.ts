@@ -1,12 +1,12 @@
 import type { CallableSet } from '../../domain/routing/callable-set.ts';
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
+import type { Candidate } from '../../registry/routing/candidate.ts';
 import { serviceTarget } from '../../registry/auth/permissions.ts';
-import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
+import type { ClusterView } from '../../registry/routing/cluster-view.ts';
 import { checkService } from '../../domain/limits/field-checks.ts';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
-import type { SetQuery } from '../../registry/api/traffic/service-sets.ts';
+import type { SetQuery } from '../../registry/routing/service-sets.ts';
 import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
-import type { ServiceView } from '../../registry/api/traffic/service-view.ts';
+import type { ServiceView } from '../../registry/routing/service-view.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import { isImported } from '../../domain/instances/copy-marks.ts';
@@ -30,7 +30,7 @@ import { SharedResponses } from './responses/shared-responses.ts';
 import { entryOf, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
 import { type Instance, consulFieldsOf } from './registrations/consul-fields.ts';
-import { missingViewOf } from '../../registry/api/traffic/missing-view.ts';
+import { missingViewOf } from '../../registry/routing/missing-view.ts';
 
 export interface ServiceReadsOptions {
   readonly access: Access;

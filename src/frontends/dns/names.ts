@@ -1,5 +1,5 @@
 import { SocketAddress } from 'node:net';
-import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registry/api/traffic/service-names.ts';
+import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registry/routing/service-names.ts';
 
 /** What a name in one of the member's domains refers to. */
 export type OwnName =

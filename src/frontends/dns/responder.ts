@@ -1,7 +1,7 @@
-import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
-import { type NamedService, queryOf } from '../../registry/api/traffic/service-names.ts';
+import type { ClusterView } from '../../registry/routing/cluster-view.ts';
+import { type NamedService, queryOf } from '../../registry/routing/service-names.ts';
 import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
-import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
+import type { ServiceSet } from '../../registry/routing/service-sets.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Clock } from '../../base/clock.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';

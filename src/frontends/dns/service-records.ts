@@ -1,5 +1,5 @@
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
+import type { Candidate } from '../../registry/routing/candidate.ts';
+import type { ServiceSet } from '../../registry/routing/service-sets.ts';
 import { must } from '../../base/assert.ts';
 import { chooseFrom, idHashOf } from '../../domain/routing/choose-instances.ts';
 import { priorities, routingAnswer, type RoutingOptions, type RoutingTarget } from '../../domain/routing/routing.ts';

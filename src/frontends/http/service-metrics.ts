@@ -1,11 +1,11 @@
-import type { MapEdge } from '../../registry/api/traffic/map-types.ts';
-import type { VersionTally } from '../../registry/api/traffic/tallies.ts';
+import type { MapEdge } from '../../registry/api/map/map-types.ts';
+import type { VersionTally } from '../../registry/call-stats/tallies.ts';
 import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { Credentials } from '../../registry/auth/credentials.ts';
 import { type Clock, nextTurn } from '../../base/clock.ts';
 import { percentileUs } from '../../domain/latency.ts';
 import type { VersionStats } from '../../gen/responses.ts';
-import { callHistoryLimits } from '../../registry/api/traffic/call-history.ts';
+import { callHistoryLimits } from '../../registry/call-stats/call-history.ts';
 import { callerOf } from './caller-of.ts';
 import type { Route } from '../../daemon/http/routes.ts';
 import type { TrafficApi } from '../../registry/api/traffic/traffic-api.ts';

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../base/clock.ts';
-import { type ClusterView, type ClusterQuery, unlessRejected } from '../../registry/api/traffic/cluster-view.ts';
-import { queryOf } from '../../registry/api/traffic/service-names.ts';
-import { keyOf, type ServiceSet } from '../../registry/api/traffic/service-sets.ts';
+import { type ClusterView, type ClusterQuery, unlessRejected } from '../../registry/routing/cluster-view.ts';
+import { queryOf } from '../../registry/routing/service-names.ts';
+import { keyOf, type ServiceSet } from '../../registry/routing/service-sets.ts';
 import { hostLimits } from '../dns/hosts/host-cache.ts';
 import { hostNamesOf, type HostResolver, type ResolvedHosts } from '../dns/hosts/host-resolver.ts';
 import type { OnOmitted } from '../dns/hosts/omitted-instances.ts';

@@ -1,6 +1,6 @@
 import { millionths, priorities } from '../../domain/routing/routing.ts';
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
+import type { Candidate } from '../../registry/routing/candidate.ts';
+import type { ServiceSet } from '../../registry/routing/service-sets.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
 import { hostProblem, type ResolvedHosts } from '../dns/hosts/host-resolver.ts';
 import { localitiesOf, type Locality, type UsableInstances } from './localities.ts';

@@ -1,7 +1,7 @@
 import { priorities, routingAnswer, type RoutingTarget } from '../../domain/routing/routing.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
+import type { Candidate } from '../../registry/routing/candidate.ts';
+import type { ServiceSet } from '../../registry/routing/service-sets.ts';
 
 /** The IP addresses of the instances that a client can call. */
 export type UsableInstances = ReadonlyMap<Candidate, readonly string[]>;

@@ -1,4 +1,4 @@
-import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registry/api/traffic/service-names.ts';
+import { type NamedService, serviceOfLabels, serviceOfPath } from '../../registry/routing/service-names.ts';
 
 // Resource names are self-describing, so members need not store or delete them.
 

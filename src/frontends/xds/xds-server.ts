@@ -1,7 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { serviceTarget } from '../../registry/auth/permissions.ts';
-import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
-import type { Follower } from '../../registry/api/traffic/map-types.ts';
+import type { ClusterView } from '../../registry/routing/cluster-view.ts';
+import type { Follower } from '../../registry/api/map/map-types.ts';
 import type { Watcher, WatcherSource } from '../../registry/api/traffic/traffic-types.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import { RollcallError } from '../../domain/errors.ts';

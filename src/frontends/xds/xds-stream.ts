@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
-import type { Follower } from '../../registry/api/traffic/map-types.ts';
+import type { Follower } from '../../registry/api/map/map-types.ts';
 import type { Watcher } from '../../registry/api/traffic/traffic-types.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { MethodName } from '../../registry/auth/permissions.ts';

@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import { Agent, buildConnector } from 'undici';
 import type { HttpCall } from './http-call.ts';
 import type { Clock } from '../../base/clock.ts';
-import { MutualAgents } from '../../client/identity/mutual-agents.ts';
+import { MutualAgents } from '../../client/mutual-tls/mutual-agents.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';

@@ -1,7 +1,7 @@
 import { type ClientRequest, type IncomingMessage, request as sendPlainly } from 'node:http';
 import { request as sendSecurely } from 'node:https';
 import type { Clock } from '../../base/clock.ts';
-import type { CalledEndpoint } from '../../client/identity/mutual-tls.ts';
+import type { CalledEndpoint } from '../../client/mutual-tls/mutual-tls.ts';
 import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { whenConnected } from '../connected.ts';
 import { forHttp1, type Headers } from '../header-fields.ts';

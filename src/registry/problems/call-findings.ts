@@ -1,14 +1,14 @@
 // One finding for each symptom of a service, and one for each instance that explains it.
 import { percentileUs } from '../../domain/latency.ts';
 import { thresholds as t } from '../../domain/problems/thresholds.ts';
-import { type Figures, type Measure, measures, scaled, sumOf, without } from '../api/traffic/figures.ts';
-import { minus, rateOf, type Sample } from '../api/traffic/outlier-test.ts';
-import { mergedContext } from '../api/traffic/recent-calls.ts';
+import { type Figures, type Measure, measures, scaled, sumOf, without } from '../call-stats/figures.ts';
+import { minus, rateOf, type Sample } from '../call-stats/outlier-test.ts';
+import { mergedContext } from '../call-stats/recent-calls.ts';
 import { type CalledService, isLocal, isNew, ofInstance } from './called-service.ts';
 import { instanceEvidence, symptomTexts } from './call-texts.ts';
 import { type Finding, finding, symptomKinds } from './finding.ts';
 import { bestOutliers, type Dimension, type Outliers, type Search } from './outliers.ts';
-import { judges, type Shown, slowMeasures, type Symptom } from '../api/traffic/symptoms.ts';
+import { judges, type Shown, slowMeasures, type Symptom } from '../call-stats/symptoms.ts';
 
 export function callFindings(service: CalledService): Finding[] {
   const { tally } = service;

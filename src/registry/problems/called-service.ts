@@ -2,8 +2,8 @@
 import { isCallable, metaOf, warmUpMarkOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ProblemKind } from '../../domain/problems/kinds.ts';
 import { thresholds as t } from '../../domain/problems/thresholds.ts';
-import type { Figures } from '../api/traffic/figures.ts';
-import type { ServiceTally } from '../api/traffic/recent-calls.ts';
+import type { Figures } from '../call-stats/figures.ts';
+import type { ServiceTally } from '../call-stats/recent-calls.ts';
 import { type Finding, finding } from './finding.ts';
 import { placeOf } from './placement.ts';
 import { byRole } from './roles.ts';

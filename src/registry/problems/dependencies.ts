@@ -1,7 +1,7 @@
 // A service often fails, or is slow, because one that it calls does.
 import { groupBy } from '../../base/group-by.ts';
 import { callReasons } from '../../domain/call-reasons.ts';
-import type { MapEdge } from '../api/traffic/map-types.ts';
+import type { MapEdge } from '../api/map/map-types.ts';
 import { type Finding, isOutage, isSymptom } from './finding.ts';
 
 export type Edge = Pick<MapEdge, 'caller' | 'errorsPerMinute' | 'target'> & Partial<Pick<MapEdge, 'reasons'>>;

@@ -8,9 +8,9 @@ import { identityLimits } from '../../domain/limits/identity-limits.ts';
 import { renewalMs } from '../../domain/security/certificate-age.ts';
 import { callerText } from '../../domain/security/spiffe-id.ts';
 import { serviceTarget } from '../auth/permissions.ts';
-import type { IdentityApi } from '../api/identity/identity-api.ts';
-import { someOf, relayedInstances } from '../api/identity/relayed-instances.ts';
-import type { ServiceView } from '../api/traffic/service-view.ts';
+import type { IdentityApi } from '../api/issuer/identity-api.ts';
+import { someOf, relayedInstances } from '../api/issuer/relayed-instances.ts';
+import type { ServiceView } from '../routing/service-view.ts';
 import { type Finding, finding, namesOf, shortName } from './finding.ts';
 import { mostImportant } from './tracker.ts';
 

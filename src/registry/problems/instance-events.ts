@@ -7,15 +7,8 @@ import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.t
 import { isCrash, isFromRun } from '../../domain/instances/exit-reason.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { serviceTarget } from '../auth/permissions.ts';
-import { stateOf } from '../api/registry/health-tally.ts';
-import {
-  hasMoved,
-  isStopping,
-  judgedStateOf,
-  mishapOf,
-  mishapTexts,
-  takenFromSessions,
-} from '../api/registry/mishaps.ts';
+import { stateOf } from '../health/health-tally.ts';
+import { hasMoved, isStopping, judgedStateOf, mishapOf, mishapTexts, takenFromSessions } from '../health/mishaps.ts';
 import { type Finding, hasCause, namesOf, problemLimits } from './finding.ts';
 import { type Place, placeOf } from './placement.ts';
 

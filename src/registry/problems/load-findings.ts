@@ -12,14 +12,14 @@ import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { sinceRestore } from '../../domain/routing/callable-set.ts';
 import type { RouteMark } from '../../domain/routing/route-parts.ts';
-import { stateOf } from '../api/registry/health-tally.ts';
-import type { InstanceTally } from '../api/traffic/tallies.ts';
+import { stateOf } from '../health/health-tally.ts';
+import type { InstanceTally } from '../call-stats/tallies.ts';
 import { errorsText } from './call-texts.ts';
 import { type CalledService, isLocal, isSettled, isWarm, ofInstance, peerGroups } from './called-service.ts';
 import { type Finding, finding, medianOf, namesOf, problemLimits } from './finding.ts';
 import { type Place, placeOf, visit } from './placement.ts';
 import { tagsOf } from './roles.ts';
-import { failsTooOften } from '../api/traffic/symptoms.ts';
+import { failsTooOften } from '../call-stats/symptoms.ts';
 
 interface Candidate {
   readonly place: Place;

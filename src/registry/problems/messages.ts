@@ -1,7 +1,7 @@
 import { peerMessage } from '../../base/encoding/peer-message.ts';
 import { latencyBuckets } from '../../domain/latency.ts';
 import * as wire from '../../gen/peer-queries.ts';
-import type { PeerQuery } from '../api/traffic/request-all.ts';
+import type { PeerQuery } from '../../core/replica/request-all.ts';
 import { credentialUsesMax } from '../auth/credential-uses.ts';
 import { problemLimits } from './finding.ts';
 

@@ -2,8 +2,8 @@
 import { groupBy } from '../../base/group-by.ts';
 import { bucketOf } from '../../domain/latency.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
-import { addFigures, type Figures, type Measure, noFigures, sumOf } from '../api/traffic/figures.ts';
-import type { InstanceTally } from '../api/traffic/tallies.ts';
+import { addFigures, type Figures, type Measure, noFigures, sumOf } from '../call-stats/figures.ts';
+import type { InstanceTally } from '../call-stats/tallies.ts';
 import {
   addSamples,
   isWorse,
@@ -14,7 +14,7 @@ import {
   type Sample,
   type Sensitivity,
   surpriseOf,
-} from '../api/traffic/outlier-test.ts';
+} from '../call-stats/outlier-test.ts';
 import { type CalledService, getsCalls, peerGroups } from './called-service.ts';
 import { placeOf } from './placement.ts';
 

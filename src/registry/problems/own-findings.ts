@@ -6,7 +6,7 @@ import type { Validity } from '../../domain/security/certificate-age.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import type { FollowHub } from '../api/follow/follow-hub.ts';
-import type { ClusterView } from '../api/traffic/cluster-view.ts';
+import type { ClusterView } from '../routing/cluster-view.ts';
 import { activeFallbacks } from '../api/traffic/fallback-reports.ts';
 import { type Finding, finding, shortName } from './finding.ts';
 import type { WatchHub } from '../../core/watch/watch-hub.ts';

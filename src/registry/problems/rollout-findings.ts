@@ -5,7 +5,7 @@ import { policiesOf, policyTableName } from '../../core/state-machine/tables/pol
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { percentOf } from '../../domain/routing/guarded-route.ts';
 import { serviceTarget } from '../auth/permissions.ts';
-import type { Guards } from '../api/rollout/guards.ts';
+import type { Guards } from '../rollout/guards.ts';
 import { type Finding, finding, shortName } from './finding.ts';
 
 export type RolloutSource = Pick<Guards, 'findings' | 'versionsOf'>;

@@ -21,15 +21,15 @@ import { type Mark, settingsMark, standbyMark } from '../../domain/instances/mar
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { nodeFailureOf } from '../../domain/instances/registration-source.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
-import { addTo, emptyTally, stateOf, type Tally } from '../api/registry/health-tally.ts';
-import { judgedStateOf } from '../api/registry/mishaps.ts';
-import { mergedContext, type ServiceTally } from '../api/traffic/recent-calls.ts';
+import { addTo, emptyTally, stateOf, type Tally } from '../health/health-tally.ts';
+import { judgedStateOf } from '../health/mishaps.ts';
+import { mergedContext, type ServiceTally } from '../call-stats/recent-calls.ts';
 import { errorsText } from './call-texts.ts';
 import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
 import { type Departure, type Flaps, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
 import { metadataOf } from './roles.ts';
-import { failsTooOften } from '../api/traffic/symptoms.ts';
+import { failsTooOften } from '../call-stats/symptoms.ts';
 
 export interface InspectedService {
   readonly state: () => Registry;

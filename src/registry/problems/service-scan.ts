@@ -4,7 +4,7 @@ import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { missingTableName, servicesWithMissing } from '../../core/state-machine/tables/missing-table.ts';
 import { walkServices } from '../../core/state-machine/walk-state.ts';
 import { serviceTarget } from '../auth/permissions.ts';
-import type { ClusterCalls, ServiceTally } from '../api/traffic/recent-calls.ts';
+import type { ClusterCalls, ServiceTally } from '../call-stats/recent-calls.ts';
 import { callFindings } from './call-findings.ts';
 import { type CalledService } from './called-service.ts';
 import { type Finding, isSymptom, namesOf, problemLimits } from './finding.ts';
@@ -13,7 +13,7 @@ import { busyFindings, idleFindings, strayFindings } from './load-findings.ts';
 import { pageMax, withSuspects } from './placement.ts';
 import { type Circumstances, withRecentChange } from './recent-changes.ts';
 import { inspectService } from './service-findings.ts';
-import { failsTooOften } from '../api/traffic/symptoms.ts';
+import { failsTooOften } from '../call-stats/symptoms.ts';
 import { UsualCalls } from './usual-calls.ts';
 
 export interface Scanned {

@@ -1,7 +1,7 @@
 import { noLatency } from '../../domain/latency.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { UsualFigures } from '../../gen/peer-queries.ts';
-import { addFigures, type Figures, fromPeer, noFigures, scaled, toPeer } from '../api/traffic/figures.ts';
+import { addFigures, type Figures, fromPeer, noFigures, scaled, toPeer } from '../call-stats/figures.ts';
 import { problemLimits } from './finding.ts';
 
 const windowMs = 60_000;

@@ -1,5 +1,5 @@
 import { serviceTarget } from '../auth/permissions.ts';
-import type { RemoteReport, RemoteRequest, RemoteService } from '../api/traffic/remote-types.ts';
+import type { RemoteReport, RemoteRequest, RemoteService } from '../routing/remote-types.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Holding, SharedQuota } from '../../domain/limits/shared-quota.ts';

@@ -2,7 +2,7 @@ import { WireWriter } from '../../base/encoding/wire-writer.ts';
 import { encodeDrain } from '../../core/state-machine/codecs/condition-codec.ts';
 import { writeView } from '../../core/state-machine/codecs/view-codec.ts';
 import { checkSpec } from '../api/registry/parse-spec.ts';
-import type { RemoteInstances } from '../api/traffic/remote-types.ts';
+import type { RemoteInstances } from '../routing/remote-types.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { remoteLimits } from './limits.ts';

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
-import { unlessRejected } from '../api/traffic/cluster-view.ts';
-import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../api/traffic/remote-types.ts';
+import { unlessRejected } from '../routing/cluster-view.ts';
+import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../routing/remote-types.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pemParts } from '../../base/text/pem.ts';
 import type { Quotas } from '../../domain/limits/shared-quota.ts';

@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { listOf } from '../../base/checked-list.ts';
 import { file, wholeNumber } from '../../daemon/config/config-fields.ts';
 import type { ConfigProblem } from '../../daemon/config/config-document.ts';
-import { checkedText } from '../checked-text.ts';
-import { addressProblem, keysAddress } from '../jwt-keys.ts';
+import { checkedText } from '../config/checked-text.ts';
+import { addressProblem, keysAddress } from '../access/jwt-keys.ts';
 
 /** The key `auth.oidc`. Its paths are absolute; '': none. */
 export type LoginConfig = Readonly<z.output<typeof oidcSchema>>;

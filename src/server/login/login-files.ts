@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { certificatesIn } from '../tls-files.ts';
+import { certificatesIn } from '../tls/tls-files.ts';
 import type { LoginConfig } from './login-config.ts';
 
 const keyUnitsMin = 32;

@@ -1,4 +1,4 @@
-import type { LogLine } from '../replica-log.ts';
+import type { LogLine } from '../telemetry/replica-log.ts';
 
 const mib = 1024 * 1024;
 

@@ -3,7 +3,7 @@ import { totalmem } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
 import { type FreeMemory, memoryThresholds } from '../../domain/limits/memory-limits.ts';
 import type { MemoryGauge } from '../../core/replica/serving/memory-guard.ts';
-import type { LogLine } from '../replica-log.ts';
+import type { LogLine } from '../telemetry/replica-log.ts';
 import { type Allocator, tuneAllocator } from './allocator.ts';
 import { chooseBudget, type MemorySetting, usableHeapShare } from './budget.ts';
 import { containerLimit } from './container-limit.ts';

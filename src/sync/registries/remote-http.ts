@@ -11,7 +11,7 @@ import type { RegistryConfig } from '../config.ts';
 import { SyncError } from '../connector.ts';
 import type { ServiceNames } from '../names.ts';
 import { configuredConnection, type Connection } from './connection.ts';
-import { KubernetesConnection } from './kubernetes-connection.ts';
+import { KubernetesConnection } from './kubernetes/kubernetes-connection.ts';
 import { proxyFor } from './proxy.ts';
 import { Throttle } from './throttle.ts';
 

@@ -1,6 +1,6 @@
 import { createServer } from 'node:https';
 import { expect, it } from 'vitest';
-import { createCa, issue } from '../../../src/server/certificate-authority.ts';
+import { createCa, issue } from '../../../src/server/tls/certificate-authority.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import { listen } from '../../kit/fixtures/servers.ts';

@@ -6,7 +6,7 @@ import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { confirmedIn } from '../../../src/domain/sync-status.ts';
 import { Link, linkTimes } from '../../../src/sync/link.ts';
 import type { Remote } from '../../../src/sync/registries/remote-http.ts';
-import { RollcallSource } from '../../../src/sync/registries/rollcall-source.ts';
+import { RollcallSource } from '../../../src/sync/registries/rollcall/rollcall-source.ts';
 import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
-import { createCa, issue } from '../../../src/server/certificate-authority.ts';
+import { createCa, issue } from '../../../src/server/tls/certificate-authority.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { listen, serveHttp } from '../../kit/fixtures/servers.ts';

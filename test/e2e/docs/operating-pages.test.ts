@@ -1,7 +1,7 @@
 // Does what the pages for operators say, and compares what the commands print. It runs what is in dist/.
 import { expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { readText, repositoryPaths } from '../../kit/project/project.ts';
 import { followPages } from './follow-pages.ts';
 import { blocksOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';

@@ -7,7 +7,7 @@ import { afterAll, expect, it } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { pause } from '../../../src/client/connection/backoff.ts';
-import { identityPathsIn } from '../../../src/identity/identity-directory.ts';
+import { identityPathsIn } from '../../../src/identity-keeper/identity-directory.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import type { CliResult, CliRun } from '../../kit/fixtures/run-cli.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';

@@ -45,7 +45,7 @@ describe.each([true, false])('a member with consensusThread: %s', (consensusThre
 describe('a consensus thread that exits unexpectedly', () => {
   it('is reported as a fatal error', () => {
     const program = `
-      import { startConsensusThread } from '${root}/src/server/consensus-thread.ts';
+      import { startConsensusThread } from '${root}/src/server/threads/consensus-thread.ts';
       import { SystemClock } from '${root}/src/base/system-clock.ts';
       import { replicaTimes } from '${root}/src/core/replica/times.ts';
       const ticks = { tickMs: 50, heartbeatTicks: 2, electionTicksMin: 10, electionTicksMax: 20 };

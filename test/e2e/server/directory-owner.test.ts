@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { chownSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
-import { checkOwner } from '../../../src/server/directory-owner.ts';
+import { checkOwner } from '../../../src/server/storage/directory-owner.ts';
 import { planCluster, startCluster } from '../../kit/cluster/test-cluster.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { launcher } from '../../kit/processes/launcher.ts';

@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, it } from 'vitest';
 import { writePointer } from '../../../src/core/storage/state/state-pointer.ts';
-import { awaitStartupSpace } from '../../../src/server/startup-space.ts';
+import { awaitStartupSpace } from '../../../src/server/storage/startup-space.ts';
 import { planCluster } from '../../kit/cluster/test-cluster.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
-import { consensusNice, priorityText } from '../../../src/server/thread-priority.ts';
+import { consensusNice, priorityText } from '../../../src/server/threads/thread-priority.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 
 /** Nice value of a thread, by the system. */
@@ -13,7 +13,7 @@ const nice = (): number => niceOf('/proc/thread-self');
 describe.runIf(process.platform === 'linux')('the priority of the consensus thread', () => {
   it('is raised for that thread alone, or left as it was', async () => {
     const before = nice();
-    const url = new URL('../../../src/server/thread-priority.ts', import.meta.url).href;
+    const url = new URL('../../../src/server/threads/thread-priority.ts', import.meta.url).href;
     const source = `
       import('tsx/esm/api').then(async ({ register }) => {
         register();

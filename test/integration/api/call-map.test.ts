@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
-import type { CallDigest } from '../../../src/registry/api/traffic/tallies.ts';
+import type { CallDigest } from '../../../src/registry/call-stats/tallies.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
-import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
+import { parseReportCalls } from '../../../src/registry/api/map/parse-map.ts';
 import { writeGetMapResponse } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';

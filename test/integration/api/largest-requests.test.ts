@@ -11,7 +11,7 @@ import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
-import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import { ServiceView } from '../../../src/registry/routing/service-view.ts';
 import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';

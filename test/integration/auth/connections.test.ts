@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { ClientIdentities, connectionIdOf } from '../../../src/registry/auth/connections.ts';
 import { clientUri } from '../../../src/domain/security/certificate-names.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { TlsAcceptor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { listen } from '../../kit/fixtures/servers.ts';

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { JwtKeys, type JwtKeysLocation, openJwtVerifier } from '../../../src/server/jwt-keys.ts';
+import { JwtKeys, type JwtKeysLocation, openJwtVerifier } from '../../../src/server/access/jwt-keys.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { type KeysServer, keysServer } from './keys-server.ts';

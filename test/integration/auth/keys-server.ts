@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
 
 /** A JWKS server on 127.0.0.1, with its own CA. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { filterOf, parseCondition } from '../../../src/cli/registry/filter-options.ts';
+import { filterOf, parseCondition } from '../../../src/cli/instances/filter-options.ts';
 import { v1 } from '../../kit/doubles/fake-member.ts';
 import { FakeMember } from '../../kit/doubles/fake-member.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';

@@ -3,9 +3,9 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { memberUri } from '../../../src/domain/security/certificate-names.ts';
-import { caDays, issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { caDays, issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { loadConfig } from '../../../src/server/config.ts';
+import { loadConfig } from '../../../src/server/config/config.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 

@@ -8,7 +8,7 @@ import { withoutCredentials } from '../../../src/base/text/secret-text.ts';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { parseKeys } from '../../../src/cli/config/key-file.ts';
 import { schemaFaults } from '../../../src/client/config/schema-check.ts';
-import { contextsIn } from '../../../src/sync/registries/kubeconfig.ts';
+import { contextsIn } from '../../../src/sync/registries/kubernetes/kubeconfig.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { cliWith } from '../../kit/fixtures/run-cli.ts';

@@ -2,7 +2,7 @@ import { createPrivateKey } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { IdentityFiles, identityPollMs } from '../../../src/client/identity/identity-files.ts';
+import { IdentityFiles, identityPollMs } from '../../../src/client/mutual-tls/identity-files.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { certificateOf, IdentityDirectory, idOf, newRoot } from '../../kit/support/client/identities.ts';
 

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { register } from '../../../src/client/grpc.ts';
-import { identityPollMs } from '../../../src/client/identity/identity-files.ts';
+import { identityPollMs } from '../../../src/client/mutual-tls/identity-files.ts';
 import { VirtualClock } from '../../kit/cluster/virtual-clock.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';

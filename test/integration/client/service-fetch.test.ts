@@ -3,7 +3,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { Readable } from 'node:stream';
 import { Agent } from 'undici';
 import { describe, expect, it } from 'vitest';
-import { createCa, issue } from '../../../src/server/certificate-authority.ts';
+import { createCa, issue } from '../../../src/server/tls/certificate-authority.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';

@@ -2,7 +2,7 @@
 import { createServer as createTcpServer } from 'node:net';
 import { Server } from '@grpc/grpc-js';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { createCa } from '../../../src/server/certificate-authority.ts';
+import { createCa } from '../../../src/server/tls/certificate-authority.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';

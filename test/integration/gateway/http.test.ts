@@ -4,7 +4,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { RetryBudget, retryLimits } from '../../../src/domain/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';

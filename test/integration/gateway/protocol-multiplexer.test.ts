@@ -9,7 +9,7 @@ import { connect as connectSecurely, type TLSSocket } from 'node:tls';
 import { describe, expect, it } from 'vitest';
 import { hello } from '../../kit/fuzz/raw-frames.ts';
 import { clientUri } from '../../../src/domain/security/certificate-names.ts';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { openCertificate } from '../../../src/gateway/listener/certificate-files.ts';
 import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
 import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
-import { Dialer } from '../../../src/identity/relay/dialer.ts';
+import { Dialer } from '../../../src/relay/dialer.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
 

@@ -1,6 +1,6 @@
 import { statSync, utimesSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { IdentityDirectory } from '../../../src/identity/identity-directory.ts';
+import { IdentityDirectory } from '../../../src/identity-keeper/identity-directory.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 it('gives certificate, key and roots a new time together, as gRPC for Java needs', async () => {

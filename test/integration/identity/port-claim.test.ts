@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { claimPort } from '../../../src/identity/relay/port-claim.ts';
+import { claimPort } from '../../../src/relay/port-claim.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { eventually } from '../../kit/fixtures/waiting.ts';
 

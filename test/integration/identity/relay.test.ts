@@ -7,11 +7,11 @@ import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'n
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { IdentityFiles } from '../../../src/client/identity/identity-files.ts';
+import { IdentityFiles } from '../../../src/client/mutual-tls/identity-files.ts';
 import type { CallerMode } from '../../../src/domain/security/caller-rule.ts';
-import { relayLimits } from '../../../src/identity/relay/limits.ts';
-import { Relay } from '../../../src/identity/relay/relay.ts';
-import { createCa, createIssuer, type Issued } from '../../../src/server/certificate-authority.ts';
+import { relayLimits } from '../../../src/relay/limits.ts';
+import { Relay } from '../../../src/relay/relay.ts';
+import { createCa, createIssuer, type Issued } from '../../../src/server/tls/certificate-authority.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { freePortRange } from '../../kit/fixtures/free-ports.ts';
 import { until } from '../../kit/fixtures/waiting.ts';

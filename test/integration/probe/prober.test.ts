@@ -6,7 +6,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { assertEqual } from '../../../src/base/assert.ts';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
 import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.ts';

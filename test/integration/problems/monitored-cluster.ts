@@ -9,7 +9,7 @@ import { allMethods } from '../../../src/registry/api/methods/all.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import type { OwnFacts } from '../../../src/registry/problems/monitor.ts';
 import { ProblemList } from '../../../src/registry/problems/problem-list.ts';
-import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
+import { parseReportCalls } from '../../../src/registry/api/map/parse-map.ts';
 import { problemMonitor } from '../../../src/server/member-problems.ts';
 import { ConsulCluster, type ConsulClusterOptions } from '../../kit/doubles/consul-cluster.ts';
 

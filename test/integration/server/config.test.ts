@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
-import { loadConfig, memberConfigOf } from '../../../src/server/config.ts';
-import { parseConfig } from '../../../src/server/config-load.ts';
-import { configKeys } from '../../../src/server/config-schema.ts';
+import { loadConfig, memberConfigOf } from '../../../src/server/config/config.ts';
+import { parseConfig } from '../../../src/server/config/config-load.ts';
+import { configKeys } from '../../../src/server/config/config-schema.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const root = join(import.meta.dirname, '../../..');

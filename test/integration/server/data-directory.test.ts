@@ -4,7 +4,7 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { formatFileProblem } from '../../../src/base/text/file-text.ts';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { dataDirectoryOf } from '../../../src/daemon/config/data-directory.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 

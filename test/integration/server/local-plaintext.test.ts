@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { expect, it, vi } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';

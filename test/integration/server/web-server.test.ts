@@ -2,8 +2,8 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
-import { AgentDrain } from '../../../src/server/agent-drain.ts';
-import { webServer } from '../../../src/server/web-server.ts';
+import { AgentDrain } from '../../../src/server/listeners/agent-drain.ts';
+import { webServer } from '../../../src/server/listeners/web-server.ts';
 import { openMember } from '../../../src/testkit/open-member.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 

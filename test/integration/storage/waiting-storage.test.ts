@@ -9,7 +9,7 @@ import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { LevelStateEngine } from '../../../src/core/storage/state/level-state-engine.ts';
 import { openStateDirectory } from '../../../src/core/storage/state/state-directory.ts';
 import { loadState } from '../../../src/core/storage/state/state-loader.ts';
-import { waitingDisk, waitingEngine } from '../../../src/server/waiting-storage.ts';
+import { waitingDisk, waitingEngine } from '../../../src/server/storage/waiting-storage.ts';
 import { canMakeDisks, makeDisk, removeDisk } from '../../kit/chaos/places/small-disks.ts';
 import { baseOf, emptyBase, entriesAfter, membership, pick, shown } from '../../kit/doubles/log-entries.ts';
 import { newLogDisk, openLog, turns } from '../../kit/doubles/log-fixture.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ConsulSource } from '../../../src/sync/registries/consul-source.ts';
+import { ConsulSource } from '../../../src/sync/registries/consul/consul-source.ts';
 import { follow, linesOf, remoteOf, serve } from '../../kit/support/sync/helpers.ts';
 
 function entry(node: string, id: string, check: string = '', more: object = {}) {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { EtcdSource } from '../../../src/sync/registries/etcd-source.ts';
-import { EtcdTarget } from '../../../src/sync/registries/etcd-target.ts';
+import { EtcdSource } from '../../../src/sync/registries/etcd/etcd-source.ts';
+import { EtcdTarget } from '../../../src/sync/registries/etcd/etcd-target.ts';
 import { copyIn } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
 

@@ -4,8 +4,8 @@ import {
   HostAddresses,
   hostLookupTimes,
   type Lookup,
-} from '../../../src/sync/registries/eureka-source.ts';
-import { EurekaTarget } from '../../../src/sync/registries/eureka-target.ts';
+} from '../../../src/sync/registries/eureka/eureka-source.ts';
+import { EurekaTarget } from '../../../src/sync/registries/eureka/eureka-target.ts';
 import { readText } from '../../kit/project/project.ts';
 import { copyIn, originalWith } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';

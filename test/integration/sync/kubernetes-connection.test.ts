@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import * as z from 'zod';
 import type { Environment } from '../../../src/daemon/config/data-directory.ts';
-import { KubernetesConnection } from '../../../src/sync/registries/kubernetes-connection.ts';
+import { KubernetesConnection } from '../../../src/sync/registries/kubernetes/kubernetes-connection.ts';
 import { RemoteHttp } from '../../../src/sync/registries/remote-http.ts';
 import { registry, secretFile } from '../../kit/support/sync/helpers.ts';
 import { serveTls } from '../../kit/support/sync/tls-server.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KubernetesSource } from '../../../src/sync/registries/kubernetes-source.ts';
+import { KubernetesSource } from '../../../src/sync/registries/kubernetes/kubernetes-source.ts';
 import { readText } from '../../kit/project/project.ts';
 import { follow, linesOf, remoteOf, serve } from '../../kit/support/sync/helpers.ts';
 

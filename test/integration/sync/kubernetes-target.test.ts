@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { protocolOf } from '../../../src/sync/registries/kubernetes-ports.ts';
+import { protocolOf } from '../../../src/sync/registries/kubernetes/kubernetes-ports.ts';
 import type { Copy, Original } from '../../../src/sync/connector.ts';
 import { mockKubernetes, type Stored } from '../../kit/support/sync/mock-kubernetes.ts';
 

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import type { Original } from '../../../src/sync/connector.ts';
 import { Differences } from '../../../src/sync/differences.ts';
 import { ServiceNames } from '../../../src/sync/names.ts';
-import type { Slice } from '../../../src/sync/registries/kubernetes-slices.ts';
+import type { Slice } from '../../../src/sync/registries/kubernetes/kubernetes-slices.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
 import { mockKubernetes, type Stored } from '../../kit/support/sync/mock-kubernetes.ts';

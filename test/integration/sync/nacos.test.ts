@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { nacosSource } from '../../../src/sync/registries/nacos-source.ts';
-import { NacosApi, NacosRejection } from '../../../src/sync/registries/nacos-api.ts';
-import { NacosTarget } from '../../../src/sync/registries/nacos-target.ts';
+import { nacosSource } from '../../../src/sync/registries/nacos/nacos-source.ts';
+import { NacosApi, NacosRejection } from '../../../src/sync/registries/nacos/nacos-api.ts';
+import { NacosTarget } from '../../../src/sync/registries/nacos/nacos-target.ts';
 import { readText } from '../../kit/project/project.ts';
 import { copyIn } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';

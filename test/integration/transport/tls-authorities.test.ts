@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, it } from 'vitest';
 import { clientUri, memberUri } from '../../../src/domain/security/certificate-names.ts';
-import { type Issued, issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { type Issued, issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { TlsAcceptor } from '../../../src/daemon/net/tls.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { listen } from '../../kit/fixtures/servers.ts';

@@ -3,7 +3,7 @@ import type { Clock } from '../../../src/base/clock.ts';
 import { packageVersion } from '../../../src/cli/package-version.ts';
 import { JoinRequester } from '../../../src/cli/serve/join-requester.ts';
 import { openLog } from '../../../src/daemon/telemetry/logger.ts';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { MemberRun } from '../../../src/server/member-run.ts';
 import type { MemberStart, RunningMember } from './cluster.ts';
 

@@ -3,7 +3,7 @@ import { HostCache } from '../../../src/frontends/dns/hosts/host-cache.ts';
 import type { HostRecord } from '../../../src/frontends/dns/hosts/host-lookup.ts';
 import { HostResolver, type NodeDirectory } from '../../../src/frontends/dns/hosts/host-resolver.ts';
 import { Domains } from '../../../src/frontends/dns/names.ts';
-import type { ClusterView } from '../../../src/registry/api/traffic/cluster-view.ts';
+import type { ClusterView } from '../../../src/registry/routing/cluster-view.ts';
 
 /** Name servers whose responses a test sets. Other names have no address. */
 export class NameServersDouble {

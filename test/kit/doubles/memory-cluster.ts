@@ -13,7 +13,7 @@ import { MemberReplica } from '../../../src/core/replica/member-replica.ts';
 import type { MemoryGauge } from '../../../src/core/replica/serving/memory-guard.ts';
 import type { EntryName } from '../../../src/core/replica/serving/skipped-entries.ts';
 import { replicaTimes } from '../../../src/core/replica/times.ts';
-import { openMemberStorage } from '../../../src/server/member-storage.ts';
+import { openMemberStorage } from '../../../src/server/storage/member-storage.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { type Command, type CommandBody, stateMachineLimits } from '../../../src/core/state-machine/types.ts';

@@ -1,8 +1,8 @@
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { ClusterView } from '../../../src/registry/api/traffic/cluster-view.ts';
-import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
-import { noRemotes } from '../../../src/registry/api/traffic/remote-types.ts';
-import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import { ClusterView } from '../../../src/registry/routing/cluster-view.ts';
+import { LocalCallers } from '../../../src/registry/api/map/local-callers.ts';
+import { noRemotes } from '../../../src/registry/routing/remote-types.ts';
+import { ServiceView } from '../../../src/registry/routing/service-view.ts';
 import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import type { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { isInstalled } from '../../kit/support/docs/terminal.ts';
 

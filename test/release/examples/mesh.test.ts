@@ -4,7 +4,7 @@ import { get } from 'node:http';
 import { get as getSecurely } from 'node:https';
 import { ServerCredentials } from '@grpc/grpc-js';
 import { beforeEach, expect, it } from 'vitest';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
 import { callerNames, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';

@@ -10,7 +10,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { seenLimits } from '../../../src/core/state-machine/tables/seen-table.ts';
 import { identityLimits } from '../../../src/domain/limits/identity-limits.ts';
-import { relayLimits } from '../../../src/identity/relay/limits.ts';
+import { relayLimits } from '../../../src/relay/limits.ts';
 import { buildShim } from '../../kit/chaos/shim/build-shim.ts';
 import { ShimControl } from '../../kit/chaos/shim/control.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';

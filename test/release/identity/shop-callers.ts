@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream';
 import { connect } from 'node:tls';
 import { stringify } from 'yaml';
 import { must } from '../../../src/base/assert.ts';
-import { identityPathsIn } from '../../../src/identity/identity-directory.ts';
+import { identityPathsIn } from '../../../src/identity-keeper/identity-directory.ts';
 import { freePortRange } from '../../kit/fixtures/free-ports.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { readText, root } from '../../kit/project/project.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { parse } from 'yaml';
-import { caDays } from '../../../src/server/certificate-authority.ts';
+import { caDays } from '../../../src/server/tls/certificate-authority.ts';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import { freePorts } from '../../kit/fixtures/free-ports.ts';
 import { planMember } from '../../kit/cluster/member-plan.ts';

@@ -5,9 +5,9 @@ import type { PeerQueryHandler } from '../../../src/core/replica/query-topics.ts
 import type { Replica } from '../../../src/core/replica/types.ts';
 import { writeGetCallStatsResponse } from '../../../src/gen/responses.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
-import { CallHistory, callHistoryLimits } from '../../../src/registry/api/traffic/call-history.ts';
-import { CallStats } from '../../../src/registry/api/traffic/call-stats.ts';
-import type { CallDigest } from '../../../src/registry/api/traffic/tallies.ts';
+import { CallHistory, callHistoryLimits } from '../../../src/registry/call-stats/call-history.ts';
+import { CallStats } from '../../../src/registry/call-stats/call-stats.ts';
+import type { CallDigest } from '../../../src/registry/call-stats/tallies.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { seriesMax, stepMs, versionsMax, windowMsMax } = callHistoryLimits;

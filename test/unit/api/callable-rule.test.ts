@@ -1,7 +1,7 @@
 // The rule is implemented three times, since a metric, a filter and Resolve each read instances differently. They must
 // agree about every instance.
 import { expect, it } from 'vitest';
-import { candidateOf } from '../../../src/registry/api/traffic/candidate.ts';
+import { candidateOf } from '../../../src/registry/routing/candidate.ts';
 import { isCallable as isChosen } from '../../../src/domain/routing/callable-set.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { compileFilter } from '../../../src/core/filter/compile-filter.ts';

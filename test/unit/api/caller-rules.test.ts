@@ -7,8 +7,8 @@ import {
   returnedRule,
   riskOf,
   type Surroundings,
-} from '../../../src/registry/api/identity/caller-rules.ts';
-import { parseIssueIdentity } from '../../../src/registry/api/identity/parse-identity.ts';
+} from '../../../src/registry/api/issuer/caller-rules.ts';
+import { parseIssueIdentity } from '../../../src/registry/api/issuer/parse-identity.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 
 const name = { namespace: 'shop', service: 'pay' };

@@ -12,7 +12,7 @@ import {
 } from '../../../src/registry/api/registry/parse-reads.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
-import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
+import { parseReportCalls } from '../../../src/registry/api/map/parse-map.ts';
 import { parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
 import { parseDrain, parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
-import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
+import { LocalCallers } from '../../../src/registry/api/map/local-callers.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { Driver } from '../../kit/support/state-machine/driver.ts';

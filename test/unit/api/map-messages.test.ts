@@ -4,7 +4,7 @@ import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { readMapArrow, readVersionFigures } from '../../../src/gen/peer-queries.ts';
 import { writeMapArrow } from '../../../src/gen/responses.ts';
-import { mapMessages, mapTopicAt, mapTopics, versionsMax } from '../../../src/registry/api/traffic/map-messages.ts';
+import { mapMessages, mapTopicAt, mapTopics, versionsMax } from '../../../src/registry/api/map/map-messages.ts';
 import { golden } from '../../kit/project/golden.ts';
 
 const empty = new WireReader(new Uint8Array(0));

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { recoveryMs } from '../../../src/domain/routing/fallback.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
-import { Recoveries, recoveryStepMs } from '../../../src/registry/api/traffic/recoveries.ts';
-import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
+import { Recoveries, recoveryStepMs } from '../../../src/registry/routing/recoveries.ts';
+import { ServiceSets } from '../../../src/registry/routing/service-sets.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 

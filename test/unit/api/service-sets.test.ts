@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
-import { ServiceSets, type SetQuery } from '../../../src/registry/api/traffic/service-sets.ts';
+import { ServiceSets, type SetQuery } from '../../../src/registry/routing/service-sets.ts';
 import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { registerBody, RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
 import { cases } from '../../kit/project/effort.ts';

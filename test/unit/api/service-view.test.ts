@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { SetQuery } from '../../../src/registry/api/traffic/service-sets.ts';
-import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import type { SetQuery } from '../../../src/registry/routing/service-sets.ts';
+import { ServiceView } from '../../../src/registry/routing/service-view.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import type { AppliedTurn } from '../../../src/core/replica/types.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';

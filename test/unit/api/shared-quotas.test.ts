@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { watchedKeys } from '../../../src/registry/api/config/config-watch.ts';
-import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
+import { LocalCallers } from '../../../src/registry/api/map/local-callers.ts';
 import { LockWaiters } from '../../../src/registry/api/locks/locks-api.ts';
 import { parseWatchConfig } from '../../../src/registry/api/config/parse-config.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';

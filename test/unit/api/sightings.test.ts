@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
-import type { IdentityParts } from '../../../src/registry/api/identity/identity-types.ts';
-import type { Programs } from '../../../src/registry/api/identity/programs.ts';
-import { Sightings } from '../../../src/registry/api/identity/sightings.ts';
+import type { IdentityParts } from '../../../src/registry/api/issuer/identity-types.ts';
+import type { Programs } from '../../../src/registry/api/issuer/programs.ts';
+import { Sightings } from '../../../src/registry/api/issuer/sightings.ts';
 
 type Handler = (from: string, query: Uint8Array) => Promise<Uint8Array>;
 

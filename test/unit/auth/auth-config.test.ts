@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { authSchema, issuersOf } from '../../../src/server/auth-config.ts';
+import { authSchema, issuersOf } from '../../../src/server/config/auth-config.ts';
 import { needsQuotes } from '../../../src/daemon/config/config-fields.ts';
 
 const sample = `

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { checkServerName } from '../../../src/base/net/server-name.ts';
-import { createCa, issue } from '../../../src/server/certificate-authority.ts';
+import { createCa, issue } from '../../../src/server/tls/certificate-authority.ts';
 
 const nowMs = Date.UTC(2_030, 0);
 const hosts = ['fd00::1', '10.0.0.1', 'api.test'];

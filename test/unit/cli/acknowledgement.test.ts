@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { knowAll, watchersBehind } from '../../../src/cli/registry/acknowledgement.ts';
+import { knowAll, watchersBehind } from '../../../src/cli/drain/acknowledgement.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { applyLimits } from '../../../src/cli/registry/apply-limits.ts';
-import { batchesOf } from '../../../src/cli/registry/apply-command.ts';
+import { applyLimits } from '../../../src/cli/apply/apply-limits.ts';
+import { batchesOf } from '../../../src/cli/apply/apply-command.ts';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
-import { checkUnique } from '../../../src/cli/registry/apply-file.ts';
+import { checkUnique } from '../../../src/cli/apply/apply-file.ts';
 import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { cli, cliWith } from '../../kit/fixtures/run-cli.ts';
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { recentStats } from '../../../src/cli/output/json-calls.ts';
-import { mapLines } from '../../../src/cli/registry/map-command.ts';
-import { recentCallsLines } from '../../../src/cli/registry/recent-calls.ts';
+import { mapLines } from '../../../src/cli/calls/map-command.ts';
+import { recentCallsLines } from '../../../src/cli/calls/recent-calls.ts';
 import type { MapArrow, RecentFigures, RecentStats } from '../../../src/client/types.ts';
 import { noReasons } from '../../../src/domain/call-reasons.ts';
 

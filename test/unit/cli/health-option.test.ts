@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseHealth } from '../../../src/cli/registry/health-option.ts';
+import { parseHealth } from '../../../src/cli/instances/health-option.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 
 it.each([

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { placeRows } from '../../../src/cli/registry/hosts-command.ts';
+import { placeRows } from '../../../src/cli/instances/hosts-command.ts';
 import type { ProblemsListed } from '../../../src/client/types.ts';
 
 it('hosts and zones have the open problems whose subject or parts name them', () => {

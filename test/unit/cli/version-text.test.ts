@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { noteVersion } from '../../../src/cli/registry/version-text.ts';
+import { noteVersion } from '../../../src/cli/instances/version-text.ts';
 
 it.each([
   ['1.1', true],

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ServiceSet } from '../../../src/registry/api/traffic/service-sets.ts';
+import type { ServiceSet } from '../../../src/registry/routing/service-sets.ts';
 import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { ResponseWork } from '../../../src/frontends/consul/responses/response-work.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';

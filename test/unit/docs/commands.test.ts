@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { clientLimits } from '../../../src/client/limits.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
-import { configKeys } from '../../../src/server/config-schema.ts';
+import { configKeys } from '../../../src/server/config/config-schema.ts';
 import { syncConfigOf } from '../../../src/sync/config.ts';
 import { commands } from '../../kit/support/cli/reference-pages.ts';
 import { readText, repositoryPaths } from '../../kit/project/project.ts';

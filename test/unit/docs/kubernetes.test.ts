@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { must } from '../../../src/base/assert.ts';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { readText } from '../../kit/project/project.ts';
 
 type Labels = Readonly<Record<string, string>>;

@@ -11,7 +11,7 @@ describe('docs/reference/errors.md', () => {
   });
   /** Sources of errors returned to clients, excluding peer errors and the client library's own. */
   const sources = repositoryPaths().filter((path) =>
-    /^src\/\w+\/(?:api|auth|grpc|limits|watch|replica)\/.*\.ts$/.test(path),
+    /^src\/\w+\/(?:api|auth|grpc|limits|watch|replica|routing|rollout|call-stats)\/.*\.ts$/.test(path),
   );
   const betweenMembers = ['src/core/replica/serving/snapshot-exchange.ts', 'src/core/replica/serving/peer-requests.ts'];
   const given = sources

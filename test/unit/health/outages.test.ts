@@ -1,6 +1,6 @@
 // Reproduces the outages in docs/guides/health-checks.md, and verifies which instances get calls.
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
+import { ServiceSets } from '../../../src/registry/routing/service-sets.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { readText } from '../../kit/project/project.ts';

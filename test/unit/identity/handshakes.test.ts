@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { HandshakeQueue } from '../../../src/identity/relay/handshakes.ts';
-import { relayLimits } from '../../../src/identity/relay/limits.ts';
+import { HandshakeQueue } from '../../../src/relay/handshakes.ts';
+import { relayLimits } from '../../../src/relay/limits.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('limits the concurrent handshakes of one address, until they end or stall', async () => {

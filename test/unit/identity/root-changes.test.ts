@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { TrustPolicy } from '../../../src/core/state-machine/tables/policy-table.ts';
-import { trustRiskOf } from '../../../src/registry/api/identity/root-changes.ts';
+import { trustRiskOf } from '../../../src/registry/api/issuer/root-changes.ts';
 import { newRoot } from '../../kit/support/client/identities.ts';
 
 const [old = '', next = ''] = (await Promise.all([newRoot('old'), newRoot('next')])).map((root) => root.certificate);

@@ -3,8 +3,8 @@ import { must } from '../../../src/base/assert.ts';
 import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
 import { runsOf, runsPerCommandMax, runTableName } from '../../../src/core/state-machine/tables/run-table.ts';
 import { identityLimits } from '../../../src/domain/limits/identity-limits.ts';
-import type { IdentityParts, SyncRequest } from '../../../src/registry/api/identity/identity-types.ts';
-import { recordChange, runChange } from '../../../src/registry/api/identity/run-records.ts';
+import type { IdentityParts, SyncRequest } from '../../../src/registry/api/issuer/identity-types.ts';
+import { recordChange, runChange } from '../../../src/registry/api/issuer/run-records.ts';
 import type { Caller } from '../../../src/registry/api/types.ts';
 import { Driver } from '../../kit/support/state-machine/driver.ts';
 

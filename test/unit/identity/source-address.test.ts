@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sourcesFor, sourceWarning } from '../../../src/identity/relay/source-address.ts';
+import { sourcesFor, sourceWarning } from '../../../src/relay/source-address.ts';
 
 const both = ['fe80::1', '10.0.0.5', '10.0.1.5', 'fd00::5'];
 const all = (): boolean => true;

@@ -3,9 +3,9 @@ import { detailedDigests } from '../../../src/client/tracing/call-digests.ts';
 import { CallMeter } from '../../../src/client/tracing/call-meter.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { sumOf } from '../../../src/registry/api/traffic/figures.ts';
-import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
-import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
+import { sumOf } from '../../../src/registry/call-stats/figures.ts';
+import { LocalCallers } from '../../../src/registry/api/map/local-callers.ts';
+import { parseReportCalls } from '../../../src/registry/api/map/parse-map.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 import { ScannedRegistry } from './scanned-registry.ts';
 

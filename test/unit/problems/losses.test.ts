@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { servicesLostOn } from '../../../src/cli/registry/drain-place.ts';
+import { servicesLostOn } from '../../../src/cli/drain/drain-place.ts';
 import type { ProblemsListed } from '../../../src/client/types.ts';
 import { everyService } from '../../../src/domain/instances/host.ts';
 import { finding } from '../../../src/registry/problems/finding.ts';

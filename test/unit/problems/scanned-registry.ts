@@ -2,7 +2,7 @@ import type { Replica } from '../../../src/core/replica/types.ts';
 import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import type { ClusterCalls } from '../../../src/registry/api/traffic/recent-calls.ts';
+import type { ClusterCalls } from '../../../src/registry/call-stats/recent-calls.ts';
 import type { Finding } from '../../../src/registry/problems/finding.ts';
 import { problemsOf } from '../../../src/registry/problems/grouping.ts';
 import { InstanceEvents } from '../../../src/registry/problems/instance-events.ts';

@@ -4,7 +4,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { RollcallError, StorageError } from '../../../src/domain/errors.ts';
 import { bytesOf, type ByteRange } from '../../../src/core/replica/consensus/byte-batch.ts';
 import { ThreadLink } from '../../../src/core/replica/consensus/thread-link.ts';
-import { portEndpoint } from '../../../src/server/thread-port.ts';
+import { portEndpoint } from '../../../src/server/threads/thread-port.ts';
 
 interface Tell {
   readonly name: string;

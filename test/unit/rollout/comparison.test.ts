@@ -4,9 +4,9 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { bucketOf, latencyOf, mergeLatency, noLatency } from '../../../src/domain/latency.ts';
 import { noReasons } from '../../../src/domain/call-reasons.ts';
 import type { Guard } from '../../../src/domain/routing/guarded-route.ts';
-import { allFailed, BadInstances } from '../../../src/registry/api/rollout/bad-instances.ts';
-import { addSides, Comparison, noSide, type Side } from '../../../src/registry/api/rollout/comparison.ts';
-import { forcedRetries, verdictOf } from '../../../src/registry/api/rollout/verdict.ts';
+import { allFailed, BadInstances } from '../../../src/registry/rollout/bad-instances.ts';
+import { addSides, Comparison, noSide, type Side } from '../../../src/registry/rollout/comparison.ts';
+import { forcedRetries, verdictOf } from '../../../src/registry/rollout/verdict.ts';
 import { firstSeed } from '../../kit/project/effort.ts';
 
 interface Version {

@@ -1,7 +1,7 @@
 import { runCli } from '../../../src/cli/program.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { bucketOf, noLatency } from '../../../src/domain/latency.ts';
-import type { CallDigest } from '../../../src/registry/api/traffic/tallies.ts';
+import type { CallDigest } from '../../../src/registry/call-stats/tallies.ts';
 import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 import { VirtualCluster } from '../../kit/support/client/virtual-cluster.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Page } from '../../../src/daemon/http/routes.ts';
 import { agentHeaders } from '../../../src/frontends/consul/agent-protocol.ts';
-import { AgentDrain } from '../../../src/server/agent-drain.ts';
+import { AgentDrain } from '../../../src/server/listeners/agent-drain.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('a stopping member completes the writes of agents, and sends further requests elsewhere', async () => {

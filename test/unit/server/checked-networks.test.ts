@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const read = (networks: string): number => {

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { loadConfig } from '../../../src/server/config.ts';
-import { niceLimit } from '../../../src/server/thread-priority.ts';
+import { loadConfig } from '../../../src/server/config/config.ts';
+import { niceLimit } from '../../../src/server/threads/thread-priority.ts';
 
 const root = join(import.meta.dirname, '../../..');
 

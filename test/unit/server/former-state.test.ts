@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ReplicaStorage } from '../../../src/core/replica/storage.ts';
-import { withOwnState } from '../../../src/server/former-state.ts';
+import { withOwnState } from '../../../src/server/backups/former-state.ts';
 import { emptyBase, entriesAfter, membership } from '../../kit/doubles/log-entries.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { MemoryStateStore } from '../../kit/fakes/memory-state-store.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { loadConfig, memberConfigOf } from '../../../src/server/config.ts';
+import { loadConfig, memberConfigOf } from '../../../src/server/config/config.ts';
 import { readText, root } from '../../kit/project/project.ts';
 
 describe('cluster-configs/joining/d.yaml', () => {

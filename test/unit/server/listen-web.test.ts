@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { memberConfigOf } from '../../../src/server/config.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
 
 const listening = (web: string) => {
   const text = `memberId: a

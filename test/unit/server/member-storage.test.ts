@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
-import { openMemberStorage } from '../../../src/server/member-storage.ts';
+import { openMemberStorage } from '../../../src/server/storage/member-storage.ts';
 import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
 import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { MemoryStateEngine } from '../../kit/fakes/memory-state-engine.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { consulResponseLimits } from '../../../src/frontends/consul/responses/response-work.ts';
-import { configSchema } from '../../../src/server/config-schema.ts';
+import { configSchema } from '../../../src/server/config/config-schema.ts';
 import { chooseBudget } from '../../../src/server/memory/budget.ts';
 import { containerLimit } from '../../../src/server/memory/container-limit.ts';
 import type { Heap } from '../../../src/server/memory/heap-limiter.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { healthOf } from '../../../src/frontends/http/health-report.ts';
 import type { ReplicaStatus } from '../../../src/core/replica/types.ts';
-import { OutageLog } from '../../../src/server/outage-log.ts';
+import { OutageLog } from '../../../src/server/telemetry/outage-log.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 
 function logged(...seen: readonly (readonly [ms: number, changes: Partial<ReplicaStatus>])[]): string[] {

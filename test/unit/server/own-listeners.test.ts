@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ownListeners } from '../../../src/server/own-listeners.ts';
+import { ownListeners } from '../../../src/server/listeners/own-listeners.ts';
 
 it('lists every local address for a wildcard listener, plus the advertised addresses', () => {
   const listening = [

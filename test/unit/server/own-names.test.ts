@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { memberUri } from '../../../src/domain/security/certificate-names.ts';
-import { issue, createCa } from '../../../src/server/certificate-authority.ts';
-import { memberConfigOf } from '../../../src/server/config.ts';
-import { ownNames } from '../../../src/server/own-names.ts';
+import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
+import { memberConfigOf } from '../../../src/server/config/config.ts';
+import { ownNames } from '../../../src/server/tls/own-names.ts';
 import { ReplacedFiles } from '../../kit/support/transport/certificates.ts';
 
 const configOf = (listen: string) =>

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { logLineOf } from '../../../src/server/replica-log.ts';
+import { logLineOf } from '../../../src/server/telemetry/replica-log.ts';
 import { PeerRejection } from '../../../src/core/transport/peer-rejection.ts';
 
 it('warns about an unreachable peer, but not one that is starting or stopping', () => {

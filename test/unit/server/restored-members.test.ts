@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type MemberRecord, type Membership, votersOnly } from '../../../src/core/raft/membership.ts';
 import { stillAwaited } from '../../../src/core/replica/bootstrap.ts';
-import { restoredMembers } from '../../../src/server/restored-members.ts';
+import { restoredMembers } from '../../../src/server/backups/restored-members.ts';
 
 const member = (id: string, port = 1): MemberRecord => ({ id, peerAddress: `${id[0]}:${port}`, directoryId: '' });
 const members = (ids: string): MemberRecord[] => ids.split(' ').map((id) => member(id));

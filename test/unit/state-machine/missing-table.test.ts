@@ -15,7 +15,7 @@ import {
 import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { CommandBody, StateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
+import { ServiceSets } from '../../../src/registry/routing/service-sets.ts';
 import { missingLimits } from '../../../src/registry/health/missing/limits.ts';
 import { MissingKeeper } from '../../../src/registry/health/missing/missing-keeper.ts';
 import { missingRequest, missingResponse } from '../../../src/registry/health/missing/missing-probes.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { candidateOf } from '../../../src/registry/api/traffic/candidate.ts';
+import { candidateOf } from '../../../src/registry/routing/candidate.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import { must } from '../../../src/base/assert.ts';
 import { callableSet } from '../../../src/domain/routing/callable-set.ts';
@@ -9,7 +9,7 @@ import { choosableOf } from '../../../src/client/resolve/choosable.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { type Copy, isUnusable } from '../../../src/sync/connector.ts';
-import { copyInRollcall, copyOfInstance } from '../../../src/sync/registries/rollcall-copies.ts';
+import { copyInRollcall, copyOfInstance } from '../../../src/sync/registries/rollcall/rollcall-copies.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 
 const { InstanceSpec, InstanceView } = rollcall.v1;

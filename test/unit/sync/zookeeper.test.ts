@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { ensembleIn } from '../../../src/sync/config.ts';
-import { dubboNodeOf, parseDubboNode } from '../../../src/sync/registries/dubbo-records.ts';
+import { dubboNodeOf, parseDubboNode } from '../../../src/sync/registries/zookeeper/dubbo-records.ts';
 import { originalIn } from '../../../src/sync/registries/exported-copies.ts';
-import { NodeError } from '../../../src/sync/registries/zookeeper-session.ts';
-import { ZooKeeperTarget } from '../../../src/sync/registries/zookeeper-target.ts';
-import { ServiceTree } from '../../../src/sync/registries/zookeeper-tree.ts';
+import { NodeError } from '../../../src/sync/registries/zookeeper/zookeeper-session.ts';
+import { ZooKeeperTarget } from '../../../src/sync/registries/zookeeper/zookeeper-target.ts';
+import { ServiceTree } from '../../../src/sync/registries/zookeeper/zookeeper-tree.ts';
 import { originalWith } from '../../kit/support/sync/copies.ts';
 import { linesOf, remoteOf } from '../../kit/support/sync/helpers.ts';
 

@@ -14,7 +14,7 @@ describe('readLayers', () => {
     expect(layers.layerOf.get('base')).toBe(0);
     expect(layers.layerOf.get('server')).toBe(6);
     expect(layers.layerOf.get('cli')).toBe('side');
-    expect(layers.named.get('registry/api')).toEqual(new Set(['registry/auth', 'registry/health']));
+    expect(layers.named.get('registry/routing')).toEqual(new Set(['registry/auth', 'registry/health']));
   });
 
   it('rejects a missing table and a non-numeric layer', () => {

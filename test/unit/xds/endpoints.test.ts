@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Candidate } from '../../../src/registry/api/traffic/candidate.ts';
+import type { Candidate } from '../../../src/registry/routing/candidate.ts';
 import { callableSet } from '../../../src/domain/routing/callable-set.ts';
 import { assignmentOf, usableInstances } from '../../../src/frontends/xds/endpoints.ts';
 import { clusterOfName } from '../../../src/frontends/xds/names.ts';

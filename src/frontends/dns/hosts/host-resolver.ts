@@ -2,9 +2,9 @@ import { isIP } from 'node:net';
 import { RollcallError } from '../../../domain/errors.ts';
 import { priorities, routingAnswer } from '../../../domain/routing/routing.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import type { ClusterView } from '../../../registry/api/traffic/cluster-view.ts';
-import { type NamedService, queryOf } from '../../../registry/api/traffic/service-names.ts';
-import type { ServiceSet } from '../../../registry/api/traffic/service-sets.ts';
+import type { ClusterView } from '../../../registry/routing/cluster-view.ts';
+import { type NamedService, queryOf } from '../../../registry/routing/service-names.ts';
+import type { ServiceSet } from '../../../registry/routing/service-sets.ts';
 import { type Domains, normalizedName, type OwnName, parseOwnName } from '../names.ts';
 import { type HostCache, hostLimits, limitedAddresses, type Resolution } from './host-cache.ts';
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { type CallableSet, isCallable } from '../../../domain/routing/callable-set.ts';
 import { routingAnswer } from '../../../domain/routing/routing.ts';
-import type { Candidate } from '../traffic/candidate.ts';
-import { clusterKeyOf, type ClusterQuery, type ClusterView } from '../traffic/cluster-view.ts';
-import type { ServiceSet } from '../traffic/service-sets.ts';
+import type { Candidate } from '../../routing/candidate.ts';
+import { clusterKeyOf, type ClusterQuery, type ClusterView } from '../../routing/cluster-view.ts';
+import type { ServiceSet } from '../../routing/service-sets.ts';
 import { type Answer, encodeAnswer } from './encode-follow.ts';
 import { followLimits } from './limits.ts';
 import { type Evaluation, SharedQueries } from './shared-queries.ts';

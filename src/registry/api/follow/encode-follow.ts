@@ -4,8 +4,8 @@ import type { RollcallError } from '../../../domain/errors.ts';
 import type { FailOpenMode } from '../../../domain/routing/callable-set.ts';
 import { millionths, type RoutingTarget } from '../../../domain/routing/routing.ts';
 import { type FollowResponse, writeFollowResponse, writeTarget } from '../../../gen/responses.ts';
-import type { Candidate } from '../traffic/candidate.ts';
-import { routedEndpoint } from '../traffic/resolved-endpoints.ts';
+import type { Candidate } from '../../routing/candidate.ts';
+import { routedEndpoint } from '../../routing/resolved-endpoints.ts';
 import type { Header } from '../types.ts';
 
 // rollcall.v1.FollowResponse, in two parts: many follows share the answer, and each has its own id and sequence.

@@ -6,7 +6,7 @@ import {
   parseSetCallers,
   parseSetTrust,
   parseSyncIdentity,
-} from '../identity/parse-identity.ts';
+} from '../issuer/parse-identity.ts';
 import { guardedWriteErrors } from './errors.ts';
 import type { Methods } from './method.ts';
 

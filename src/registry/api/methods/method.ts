@@ -9,7 +9,7 @@ import type { ProblemsApi } from '../cluster/problems-api.ts';
 import type { Restorer } from '../restore/restorer.ts';
 import type { AccessApi } from '../access/access-api.ts';
 import type { ConfigApi } from '../config/config-api.ts';
-import type { IdentityApi } from '../identity/identity-api.ts';
+import type { IdentityApi } from '../issuer/identity-api.ts';
 import type { LocksApi } from '../locks/locks-api.ts';
 import type { TrafficApi } from '../traffic/traffic-api.ts';
 

@@ -12,7 +12,7 @@ import { encodeDrain } from '../../../core/state-machine/codecs/condition-codec.
 import type { PolicyRecord, RoutePolicy } from '../../../core/state-machine/tables/policy-table.ts';
 import { guardStates } from '../../../domain/routing/guarded-route.ts';
 import { parseListDrains, parseListHosts, parseSearchInstances } from '../inventory/parse-inventory.ts';
-import { parseGetCallStats, parseGetMap, parseReportCalls } from '../traffic/parse-map.ts';
+import { parseGetCallStats, parseGetMap, parseReportCalls } from '../map/parse-map.ts';
 import {
   parseGetRollout,
   parseListPolicies,
@@ -29,7 +29,7 @@ import {
   parseUndrain,
 } from '../traffic/parse-traffic.ts';
 import type { ExplainResult, ListRemotesResult, ResolveResult } from '../traffic/traffic-types.ts';
-import type { RoutedEndpoint } from '../traffic/candidate.ts';
+import type { RoutedEndpoint } from '../../routing/candidate.ts';
 import { guardedWriteErrors, readErrors, writeErrors } from './errors.ts';
 import type { Methods } from './method.ts';
 

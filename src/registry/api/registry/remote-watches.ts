@@ -3,8 +3,8 @@ import { type Uint64, WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { encodeBody, encodeHead, joined, writePut } from '../../../core/watch/batch-encoder.ts';
 import type { WatchSink } from '../../../core/watch/types.ts';
 import { modifyRevisionOf } from '../../../core/watch/view-reader.ts';
-import { assertKnown, type ClusterView, type RemoteClusterService } from '../traffic/cluster-view.ts';
-import type { RemoteRequest } from '../traffic/remote-types.ts';
+import { assertKnown, type ClusterView, type RemoteClusterService } from '../../routing/cluster-view.ts';
+import type { RemoteRequest } from '../../routing/remote-types.ts';
 import type { WatchCreateRequest } from '../types.ts';
 
 export interface RemoteWatchParts {

@@ -9,7 +9,7 @@ import type { Registry, ServiceName, ServiceSummary } from '../../../core/state-
 import { isCallable, isOffered, metaOf, storedConditionOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { walkServices, walkViews } from '../../../core/state-machine/walk-state.ts';
 import { serviceTarget } from '../../auth/permissions.ts';
-import { ServiceTally } from './health-tally.ts';
+import { ServiceTally } from '../../health/health-tally.ts';
 
 /** How many instances a service has, and how many of them can be called. */
 export interface ServiceCount extends ServiceName, ServiceDetails {

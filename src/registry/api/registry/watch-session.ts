@@ -8,7 +8,7 @@ import type { WatchSink, WatchStream } from '../../../core/watch/types.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { redactedResponse } from '../check-headers.ts';
-import type { ClusterView } from '../traffic/cluster-view.ts';
+import type { ClusterView } from '../../routing/cluster-view.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { type RemoteWatchParts, RemoteWatches } from './remote-watches.ts';
 import type { Caller, WatchCreateRequest, WatchSession } from '../types.ts';

@@ -8,7 +8,7 @@ import type { SessionChange } from '../../../core/state-machine/types.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { retireLimits } from '../../../domain/limits/retire-limits.ts';
 import { HubSession } from './hub-session.ts';
-import type { LeaseHolder } from '../traffic/map-types.ts';
+import type { LeaseHolder } from '../map/map-types.ts';
 import { SessionRenewals } from './session-renewals.ts';
 import { SessionSlots } from './session-slots.ts';
 import type { Caller, SessionCall, SessionOpenRequest, SessionSink } from '../types.ts';

@@ -6,7 +6,7 @@ import type { CheckReport, ChecksReport } from '../../health/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { isCallable, metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { nameOf } from '../../../core/watch/view-reader.ts';
-import { requestAll } from './request-all.ts';
+import { requestAll } from '../../../core/replica/request-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
 import type { CallableSet, Choosable } from '../../../domain/routing/callable-set.ts';
 

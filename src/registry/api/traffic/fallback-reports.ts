@@ -1,7 +1,7 @@
 import { matchAll } from '../../../core/filter/compile-filter.ts';
 import { serviceTarget } from '../../auth/permissions.ts';
-import type { ClusterView } from './cluster-view.ts';
-import type { RemoteReport, RemoteRequest } from './remote-types.ts';
+import type { ClusterView } from '../../routing/cluster-view.ts';
+import type { RemoteReport, RemoteRequest } from '../../routing/remote-types.ts';
 import type { FallbackReport } from './traffic-types.ts';
 
 /** Where the calls to a service go, and why; undefined: it has no fallback. */

@@ -3,7 +3,7 @@ import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-messa
 import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
-import { requestAll } from './request-all.ts';
+import { requestAll } from '../../../core/replica/request-all.ts';
 import type { ListWatchersResponse, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
 
 /** The rest of `pageBytesMax` is for the header, the recent callers, and the list of unresponsive members. */

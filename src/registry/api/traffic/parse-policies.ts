@@ -22,7 +22,7 @@ import {
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { areSteps, guardLimits, percentOf } from '../../../domain/routing/guarded-route.ts';
 import { checkIdentity } from '../access/parse-access.ts';
-import type { GuardRequest } from '../rollout/start-guard.ts';
+import type { GuardRequest } from '../../rollout/start-guard.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';

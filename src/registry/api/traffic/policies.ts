@@ -28,11 +28,11 @@ import { executeFor, writeAllowed } from '../allowed-commands.ts';
 import { serviceTarget } from '../../auth/permissions.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
-import { tlsRiskOf } from '../identity/caller-rules.ts';
-import { withGuard } from '../rollout/start-guard.ts';
-import type { Guards } from '../rollout/guards.ts';
+import { tlsRiskOf } from '../issuer/caller-rules.ts';
+import { withGuard } from '../../rollout/start-guard.ts';
+import type { Guards } from '../../rollout/guards.ts';
 import { tableChange } from '../table-change.ts';
-import type { RecentCalls } from './recent-calls.ts';
+import type { RecentCalls } from '../../call-stats/recent-calls.ts';
 import type { ListPoliciesRequest, SetPolicyRequest } from './traffic-types.ts';
 import type { Caller } from '../types.ts';
 

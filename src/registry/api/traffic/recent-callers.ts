@@ -7,7 +7,7 @@ import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../../auth/permissions.ts';
 import type { Caller } from '../types.ts';
-import { requestAll } from './request-all.ts';
+import { requestAll } from '../../../core/replica/request-all.ts';
 import type * as wire from '../../../gen/responses.ts';
 
 /** Lists its fields, since members exchange it as a positional record. */

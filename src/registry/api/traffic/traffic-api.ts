@@ -10,32 +10,32 @@ import type { ChecksReport, HealthReport, HealthReports } from '../../health/typ
 import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { policyOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
-import { GuardedCalls } from '../rollout/guarded-calls.ts';
-import { Guards } from '../rollout/guards.ts';
+import { GuardedCalls } from '../../rollout/guarded-calls.ts';
+import { Guards } from '../../rollout/guards.ts';
 import { Admission } from '../admission.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
-import { CallMap, type SecureEdges } from './call-map.ts';
-import { CallStats } from './call-stats.ts';
+import { CallMap, type SecureEdges } from '../map/call-map.ts';
+import { CallStats } from '../../call-stats/call-stats.ts';
 import type { GetCallStatsResponse } from '../../../gen/responses.ts';
 import { inventoryLimits } from '../inventory/limits.ts';
 import { Inventory } from '../inventory/inventory.ts';
 import { viewRedactor } from '../check-headers.ts';
-import type { ClusterView } from './cluster-view.ts';
+import type { ClusterView } from '../../routing/cluster-view.ts';
 import { changeDrain, drainsAffecting } from './drains.ts';
 import { serveExplainRequests, explainInstances, supersededIds } from './explain.ts';
 import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
-import type { LocalCallers } from './local-callers.ts';
-import type { GetCallStatsRequest, GetMapRequest, GetMapResponse, ReportCallsRequest } from './map-types.ts';
-import type { VersionTally } from './tallies.ts';
+import type { LocalCallers } from '../map/local-callers.ts';
+import type { GetCallStatsRequest, GetMapRequest, GetMapResponse, ReportCallsRequest } from '../map/map-types.ts';
+import type { VersionTally } from '../../call-stats/tallies.ts';
 import { changePolicy, readPolicies } from './policies.ts';
 import { type NoteLookup, RecentCallers } from './recent-callers.ts';
-import { RecentCalls } from './recent-calls.ts';
+import { RecentCalls } from '../../call-stats/recent-calls.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
 import { FollowHub, type FollowHubOptions } from '../follow/follow-hub.ts';
-import { resolvedEndpoints } from './resolved-endpoints.ts';
-import type { ServiceView } from './service-view.ts';
+import { resolvedEndpoints } from '../../routing/resolved-endpoints.ts';
+import type { ServiceView } from '../../routing/service-view.ts';
 import type {
   DrainResponse,
   DrainRequest,
@@ -56,8 +56,8 @@ import type {
   WatcherSource,
 } from './traffic-types.ts';
 import type { Caller, StreamSink, SubscriptionStream } from '../types.ts';
-import { expiryReport } from './missing-instances.ts';
-import { ServiceOutages } from './service-outages.ts';
+import { expiryReport } from '../../routing/missing-instances.ts';
+import { ServiceOutages } from '../../routing/service-outages.ts';
 
 export interface TrafficApiOptions extends Pick<FollowHubOptions, 'followsPerConnectionMax' | 'quotas'> {
   readonly replica: Replica;

@@ -3,11 +3,11 @@ import type { CheckReport } from '../../health/types.ts';
 import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
-import type { RoutedEndpoint } from './candidate.ts';
+import type { RoutedEndpoint } from '../../routing/candidate.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { RemoteReport } from './remote-types.ts';
+import type { RemoteReport } from '../../routing/remote-types.ts';
 import type { Header, WithHeader } from '../types.ts';
-import type { GuardRequest } from '../rollout/start-guard.ts';
+import type { GuardRequest } from '../../rollout/start-guard.ts';
 import type * as wire from '../../../gen/responses.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {

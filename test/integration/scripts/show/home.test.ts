@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { defaultHome, homeAt, rotateLogs } from '../../../../scripts/demo/home.ts';
-import { loadConfig } from '../../../../src/server/config.ts';
+import { loadConfig } from '../../../../src/server/config/config.ts';
 import { Scratch } from '../../../kit/fixtures/scratch.ts';
 
 let directory: string;

@@ -8,7 +8,7 @@ import { LocalConsensus } from '../../../../src/core/replica/consensus/local-con
 import { MemberReplica } from '../../../../src/core/replica/member-replica.ts';
 import type { ReplicaTimes } from '../../../../src/core/replica/times.ts';
 import { composeServices, type MemberServices } from '../../../../src/server/member-services.ts';
-import { openMemberStorage } from '../../../../src/server/member-storage.ts';
+import { openMemberStorage } from '../../../../src/server/storage/member-storage.ts';
 import type { StateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { InitialMember } from '../../../../src/core/storage/directory/directory-identity.ts';
 import type { MemoryNetwork } from '../../fakes/memory-network.ts';

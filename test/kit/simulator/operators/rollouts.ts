@@ -1,7 +1,7 @@
 import { ClientError } from '../../../../src/client/client-error.ts';
 import type { SetPolicyOptions } from '../../../../src/client/types.ts';
 import { RollcallError } from '../../../../src/domain/errors.ts';
-import type { CallDigest } from '../../../../src/registry/api/traffic/tallies.ts';
+import type { CallDigest } from '../../../../src/registry/call-stats/tallies.ts';
 import { readCommands } from '../checkers/commands.ts';
 import { badVersion } from '../checkers/guards.ts';
 import type { ClientProcess } from '../clients/client-process.ts';

@@ -1,7 +1,7 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createCa, issue, type Issued } from '../../../../src/server/certificate-authority.ts';
-import type { IdentityPaths } from '../../../../src/client/identity/identity-files.ts';
+import { createCa, issue, type Issued } from '../../../../src/server/tls/certificate-authority.ts';
+import type { IdentityPaths } from '../../../../src/client/mutual-tls/identity-files.ts';
 import { serverNameOf, spiffeIdOf } from '../../../../src/domain/security/spiffe-id.ts';
 import { Scratch } from '../../fixtures/scratch.ts';
 

@@ -1,7 +1,7 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket } from 'node:tls';
 import { type sendUnaryData, Server } from '@grpc/grpc-js';
-import type { Issued } from '../../../../src/server/certificate-authority.ts';
+import type { Issued } from '../../../../src/server/tls/certificate-authority.ts';
 import { methods } from '../../../../src/client/connection/methods.ts';
 import { type CallerMode, callerModes } from '../../../../src/domain/security/caller-rule.ts';
 import { spiffeIdIn } from '../../../../src/domain/security/spiffe-id.ts';

@@ -12,7 +12,7 @@ import { supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import type { GetRolloutResponse, Problem } from '../../../../src/gen/responses.ts';
 import { rollcall } from '../../../../src/gen/rollcall.js';
 import { allMethods } from '../../../../src/registry/api/methods/all.ts';
-import { parseReportCalls } from '../../../../src/registry/api/traffic/parse-map.ts';
+import { parseReportCalls } from '../../../../src/registry/api/map/parse-map.ts';
 import { ProblemList } from '../../../../src/registry/problems/problem-list.ts';
 import { problemMonitor } from '../../../../src/server/member-problems.ts';
 import { composeServices, type MemberServices } from '../../../../src/server/member-services.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Copy, Original } from '../../../../src/sync/connector.ts';
-import { KubernetesTarget } from '../../../../src/sync/registries/kubernetes-target.ts';
+import { KubernetesTarget } from '../../../../src/sync/registries/kubernetes/kubernetes-target.ts';
 import { remoteOf, serve } from './helpers.ts';
 
 export interface Stored {

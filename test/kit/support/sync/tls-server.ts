@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
 import { memberUri } from '../../../../src/domain/security/certificate-names.ts';
-import { createCa, issue } from '../../../../src/server/certificate-authority.ts';
+import { createCa, issue } from '../../../../src/server/tls/certificate-authority.ts';
 import { listen } from '../../fixtures/servers.ts';
 
 /** Runs a server whose certificate has only this name, until the test ends. It sends a result as JSON, or else 401. */

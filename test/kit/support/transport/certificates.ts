@@ -1,5 +1,5 @@
 import { memberUri } from '../../../../src/domain/security/certificate-names.ts';
-import { issue, createCa } from '../../../../src/server/certificate-authority.ts';
+import { issue, createCa } from '../../../../src/server/tls/certificate-authority.ts';
 import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/daemon/net/tls.ts';
 
 /** TLS options for these members, all from one certificate authority. */

@@ -1,0 +1,39 @@
+// A drain or policy may name what registers later, so a name that matches nothing is only worth a warning.
+import { misspelt } from '../../base/text/nearest-name.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { CliContext } from '../context.ts';
+import { inNamespace } from '../instances/all-namespaces.ts';
+
+/** Undefined if the members reject the request. A caller may have the permission to change, but not to read. */
+export function unlessRejected<Result>(request: Promise<Result>): Promise<Result | undefined> {
+  return request.catch((error: unknown) => {
+    if (!(error instanceof ClientError)) throw error;
+    return undefined;
+  });
+}
+
+/** `; did you mean …?`, or '' if no known name is near. */
+export function nearMatchText(name: string, known: readonly string[]): string {
+  const bare = (text: string): string => text.replace(/^v(?=\d)/i, '').replace(/(?:\.0)+$/, '');
+  const near = known.find((each) => bare(each) === bare(name)) ?? misspelt(name, known.filter(Boolean));
+  return near === undefined ? '' : `; did you mean ${near}?`;
+}
+
+/** Returns whether it has warned. */
+export async function warnIfUnknown(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  service: string,
+): Promise<boolean> {
+  if (service === '*') return false;
+  const services = (await unlessRejected(client.listServices({ namespace, prefix: service })))?.services;
+  if (services === undefined || services.some((each) => each.service === service)) return false;
+  const all = (await unlessRejected(client.listServices({ namespace })))?.services ?? [];
+  const near = nearMatchText(
+    service,
+    all.map((each) => each.service),
+  );
+  output.message(`warning: ${service} has no instance${inNamespace(namespace)}${near}`);
+  return true;
+}

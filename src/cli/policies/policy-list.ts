@@ -1,0 +1,94 @@
+import { SystemClock } from '../../base/system-clock.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { PolicySet, TrafficPolicy } from '../../client/types.ts';
+import type { CliContext } from '../context.ts';
+import { tableLines } from '../output/output.ts';
+import { changedByText } from '../../format/route-text.ts';
+import { inNamespace, namespaceCells } from '../instances/all-namespaces.ts';
+import { writtenBy } from '../output/written-by.ts';
+import { unlessRejected } from '../drain/unknown-names.ts';
+
+/** One kind of policy, as its command shows it. */
+export interface PolicyKind {
+  /** Its name in messages. */
+  readonly noun: string;
+  /** Formats a policy. Returns '' if it was removed, and undefined if it is of another kind. */
+  readonly textOf: (policy: TrafficPolicy) => string | undefined;
+}
+
+/** Prints the policies of one kind: of one service, its history, or of all services if `service` is undefined. */
+export async function showPolicies(
+  client: RollcallClient,
+  context: CliContext,
+  { noun, textOf }: PolicyKind,
+  { history = false, service }: { readonly service: string | undefined; readonly history?: boolean | undefined },
+): Promise<void> {
+  const { namespace, output } = context;
+  const { header, policies: all } = await client.listPolicies({ namespace, service, history });
+  const policies = inListedNamespace(
+    context,
+    all.filter((policy) => textOf(policy) !== undefined),
+  );
+  if (output.format === 'json') return output.json('rollcall.policies.v1', { policies, ...header });
+  if (policies.length === 0) return output.message(`${service ?? 'no service'} has ${service ? 'no' : 'a'} ${noun}`);
+  const nowMs = new SystemClock().wallMs();
+  const rows = policies.map((policy) => [
+    ...serviceCells(context, policy),
+    textOf(policy) || 'removed',
+    changedByText(policy, nowMs),
+  ]);
+  await output.lines(
+    tableLines([...namespaceCells(context, 'NAMESPACE'), 'SERVICE', noun.toUpperCase(), 'ORDERED'], rows),
+  );
+}
+
+/** Prints the result of a policy change. @param what The new policy; '' if it was removed. */
+export async function showPolicySet(
+  { namespace, output }: CliContext,
+  { noun }: PolicyKind,
+  { service, what }: { readonly service: string; readonly what: string },
+  { endedGuard, existed, header }: PolicySet,
+): Promise<void> {
+  if (output.format === 'json') {
+    await output.json('rollcall.policy-set.v1', { namespace, service, existed, endedGuard, ...writtenBy(header) });
+  } else if (what !== '') await output.lines([`set the ${noun} of ${service} to ${what}: revision ${header.revision}`]);
+  else if (existed) await output.lines([`removed the ${noun} of ${service}: revision ${header.revision}`]);
+  else output.message(`${service} had no ${noun}; nothing changed${inNamespace(namespace)}`);
+}
+
+/** After the removal of a service's own policy, says if that of its namespace applies instead. */
+export async function noteInherited(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  { noun, textOf }: PolicyKind,
+  service: string,
+): Promise<void> {
+  const policies = service === '*' ? [] : ((await unlessRejected(client.listPolicies({ namespace })))?.policies ?? []);
+  const shared = policies.filter((each) => each.namespace === namespace && each.service === '*');
+  const text = shared.map(textOf).find(Boolean);
+  if (text !== undefined) output.message(`warning: the ${noun} of '*' applies to ${service}: ${text}`);
+}
+
+type Named = Pick<TrafficPolicy, 'namespace' | 'service'>;
+
+/** After `list`, only those of the command's namespace. */
+export function inListedNamespace<T extends Named>(context: CliContext, all: readonly T[]): readonly T[] {
+  const { allNamespaces, namespace, namespaceGiven, output, ownNamespace } = context;
+  const own = all.filter((each) => each.namespace === namespace);
+  if (own.length < all.length && output.format === 'table') {
+    if (ownNamespace) output.message(`other namespaces have ${all.length - own.length}: add -A`);
+    else if (namespaceGiven && !allNamespaces)
+      output.message(`note: these are all namespaces; for ${namespace} alone, write "list" after the command`);
+  }
+  return ownNamespace ? own : all;
+}
+
+/** The service, and with --all-namespaces its namespace in a column before it. */
+export function serviceCells({ allNamespaces }: CliContext, named: Named): readonly string[] {
+  return allNamespaces === true ? [named.namespace, named.service] : [serviceText(named)];
+}
+
+/** `web`, or `shop/web`. */
+export function serviceText({ namespace, service }: Named): string {
+  return namespace === 'default' ? service : `${namespace}/${service}`;
+}

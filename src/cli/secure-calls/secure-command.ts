@@ -1,0 +1,74 @@
+import { type Command, Option } from 'commander';
+import type { ServiceTls } from '../../client/types.ts';
+import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { collecting, single } from '../values.ts';
+import { type PolicyKind, showPolicies, showPolicySet } from '../policies/policy-list.ts';
+
+const examples = `
+Examples:
+  rollcall secure web --trust services-ca --name web.example.com
+  rollcall secure web --trust ca --client-certificate own --name spiffe://a/web
+  rollcall secure web --remove
+  rollcall secure`;
+
+interface SecureFlags {
+  readonly trust?: string;
+  readonly clientCertificate?: string;
+  readonly name?: readonly string[];
+  readonly reason?: string;
+  readonly remove?: true;
+  readonly history?: true;
+}
+
+export const secrets: PolicyKind = { noun: 'TLS policy', textOf: ({ tls }) => tls && tlsText(tls) };
+
+export function addSecureCommand(program: Command, io: CliIo): void {
+  const secure = program
+    .command('secure [service]')
+    .summary('make Envoy and xDS clients call with TLS')
+    .description(
+      'Names the secrets with which Envoy and proxyless gRPC clients call a service. The bootstrap of each caller ' +
+        'defines them: Rollcall holds no key of a service. Without options, shows the current policy.',
+    )
+    .option('--trust <secret>', 'the CA that signed the certificates of the instances', single)
+    .option('--client-certificate <secret>', 'the certificate that callers present; default: none', single)
+    .option(
+      '--name <name>',
+      "DNS name or URI that an instance must have; repeat it for several; default: the identity in the service's rule",
+      collecting(String),
+    )
+    .option('--reason <text>', 'reason for the change, visible to all readers')
+    .addOption(new Option('--remove', 'call without TLS again').conflicts(['trust', 'clientCertificate', 'name']))
+    .addOption(new Option('--history', 'show the earlier policies').conflicts(['trust', 'remove']))
+    .addHelpText('after', examples)
+    .action(async (service: string | undefined, flags: SecureFlags) => {
+      const context = contextOf(secure, io);
+      const { clientCertificate: certificate, history, name: names, reason, remove, trust } = flags;
+      const isChange = [certificate, names, reason, remove, trust].some((given) => given !== undefined);
+      const missing =
+        service === undefined ? (isChange || history) && 'the service' : isChange && !remove && !trust && '--trust';
+      if (missing)
+        throw new CliError(exitCodes.usage, `${missing} is missing`, 'write e.g. `rollcall secure web --trust ca`');
+      await withRetryNotices(context, async (client) => {
+        if (service === undefined || !isChange) return showPolicies(client, context, secrets, { service, history });
+        const tls = trust === undefined ? null : { trust, certificate, names };
+        const set = await client.setPolicy(service, { namespace: context.namespace, tls, reason });
+        await showPolicySet(context, secrets, { service, what: tls === null ? '' : tlsText(tls) }, set);
+        if (tls === null || names !== undefined) return;
+        if (
+          (await client.access.identities.callers({ namespace: context.namespace, service }).catch(() => undefined))
+            ?.rules.length
+        )
+          return;
+        context.output.message(`without --name, every certificate signed by ${trust} is accepted for ${service}`);
+      });
+    });
+}
+
+function tlsText({ certificate = '', names = [], trust }: ServiceTls): string {
+  const parts = { trust, certificate, name: names.join(' or ') };
+  return Object.entries(parts)
+    .flatMap(([what, value]) => (value === '' ? [] : [`${what} ${value}`]))
+    .join(', ');
+}
