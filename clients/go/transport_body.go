@@ -63,7 +63,7 @@ func (b *watchedBody) end(err error) {
 		b.attempt.service.Meter.FailLate(endpoint.Version, endpoint.Id, b.latency)
 	case b.reason != figures.OK:
 	case err == io.EOF, b.endless && !isLate(b.request) && !errors.Is(err, context.DeadlineExceeded):
-		b.attempt.service.Meter.BodyEnded(endpoint.Version, time.Since(b.start), err != io.EOF)
+		b.attempt.service.Meter.BodyEnded(endpoint.Version, endpoint.Id, time.Since(b.start), err != io.EOF)
 	default:
 		b.attempt.service.Meter.AbandonLate(endpoint.Version, endpoint.Id, b.latency)
 	}

@@ -237,7 +237,7 @@ func (b *serviceBalancer) Pick(call balancer.PickInfo) (balancer.PickResult, err
 				outcome, reason = outcomeOf(info, call.Ctx.Err() != nil)
 				service.Done(target, attempt, outcome, reason)
 				if reason == figures.OK && info.Err != nil {
-					service.Meter.BodyEnded(target.Endpoint.Version, 0, true)
+					service.Meter.BodyEnded(target.Endpoint.Version, target.Endpoint.Id, 0, true)
 				}
 				if done := call.Ctx.Done(); done != nil && !outcome.IsSuccess() {
 					b.failures.Store(done, target)

@@ -174,7 +174,7 @@ export class ServiceResolver {
     };
     const bodyEnded = (isCancelledStream: boolean): void => {
       const bodyMs = clock.monotonicMs() - startMs - (latencyMs ?? 0);
-      if (isSuccess) this.#meter?.bodyEnded(bodyMs, picked.version, isCancelledStream);
+      if (isSuccess) this.#meter?.bodyEnded(bodyMs, picked.version, id, isCancelledStream);
     };
     const retried = (): void => {
       if (isError) this.retried(picked);

@@ -145,8 +145,9 @@ export class CallMeter {
     this.#counterOf(version, id).abandon(Math.round(durationMs * 1_000));
   }
 
-  /** The body of a success has lasted so long. It counts only for the version. */
-  bodyEnded(durationMs: number, version: string, isCancelledStream: boolean): void {
+  /** The body of a success has lasted so long. It counts only for the version, and not in another cluster. */
+  bodyEnded(durationMs: number, version: string, id: string, isCancelledStream: boolean): void {
+    if (id.includes('/')) return;
     if (isCancelledStream) this.#counterOf(version, '').cancelledStreams += 1;
     if (durationMs * 1_000 >= bodyUsMin) this.#counterOf(version, '').addBodies(bucketOf(durationMs * 1_000), 1);
   }

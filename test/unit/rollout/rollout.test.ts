@@ -107,6 +107,7 @@ describe('a rollout', () => {
     [{}, { bodyMs: 5_000 }, '100% of its response bodies took over 3.2 s, and only 0% took over 0.8 s in the other'],
     [{ bodyMs: 300, cancelled: 1 }, { bodyMs: 4_000, cancelled: 1 }, 'of its response bodies took over 3.2 s'],
     [{ bodyMs: 45, cancelled: 0.9 }, { bodyMs: 150, cancelled: 1 }, ''],
+    [{ bodyMs: 300, cancelled: 1, errors: 0.9 }, { bodyMs: 300, cancelled: 1 }, ''],
     [{ bodyMs: 10_000 }, { bodyMs: 30_000 }, ''],
     [{ bodyMs: 500_000, cancelled: 1 }, {}, ''],
   ])('compares the bodies %j with those of a canary, %j', async (v1, v2, reason) => {

@@ -105,8 +105,8 @@ export class Shop {
         };
         const instances = [{ id, ...tally }];
         const ends = {
-          bodies: bodyMs ? { first: bucketOf(bodyMs * 1_000), counts: [calls] } : noLatency,
-          cancelledStreams: Math.round(calls * cancelled),
+          bodies: bodyMs ? { first: bucketOf(bodyMs * 1_000), counts: [calls - errors] } : noLatency,
+          cancelledStreams: Math.round((calls - errors) * cancelled),
         };
         const digest = { target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, ...tally, ...ends };
         return calls === 0 ? [] : [digest];

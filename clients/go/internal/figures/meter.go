@@ -4,6 +4,7 @@ package figures
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -84,9 +85,9 @@ func (m *Meter) AbandonLate(version, id string, duration time.Duration) {
 	}
 }
 
-// BodyEnded counts how long the body of a success has lasted.
-func (m *Meter) BodyEnded(version string, duration time.Duration, isCancelledStream bool) {
-	if duration < minBody && !isCancelledStream {
+// BodyEnded counts how long the body of a success has lasted, unless the instance is in another cluster.
+func (m *Meter) BodyEnded(version, id string, duration time.Duration, isCancelledStream bool) {
+	if duration < minBody && !isCancelledStream || strings.Contains(id, "/") {
 		return
 	}
 	m.mu.Lock()

@@ -113,8 +113,9 @@ class Feed:
             self._meter.abandon_late(target.version, target.id, us)
 
     def body_ended(self, target: Target, seconds: float, is_cancelled_stream: bool) -> None:
+        """Bodies from other clusters do not count."""
         # The garbage collector may close a response while this thread holds the mutex.
-        if is_cancelled_stream or seconds >= limits.BODY_MIN:
+        if (is_cancelled_stream or seconds >= limits.BODY_MIN) and "/" not in target.id:
             self._bodies.append((target.version, seconds, is_cancelled_stream))
 
     def take_counts(self) -> dict[str, Group]:

@@ -153,8 +153,10 @@ final class Resolver {
     reporter.abandon(service, instance, micros);
   }
 
+  /** Bodies from other clusters do not count. */
   void countBody(Destination instance, long micros, boolean isCancelledStream) {
-    if (isCancelledStream || micros >= CallCounter.MIN_BODY_MICROS) {
+    boolean isRemote = instance.id().contains("/");
+    if (!isRemote && (isCancelledStream || micros >= CallCounter.MIN_BODY_MICROS)) {
       reporter.countBody(service, instance.version(), micros, isCancelledStream);
     }
   }
