@@ -8,6 +8,7 @@ import socket
 import sys
 import threading
 import time
+from collections.abc import AsyncIterator
 from unittest import mock
 
 from rollcall_client import Client
@@ -95,6 +96,45 @@ def serve(client: Client) -> None:
     server = uvicorn.Server(uvicorn.Config(app, log_level="warning"))
     app.get("/stopping")(lambda: server.should_exit)
     server.run([listener])
+
+
+def serve_without_lifespan(client: Client) -> None:
+    """Like Django's asgi.py, which uvicorn loads before it sets its signal handlers."""
+    import uvicorn
+    from fastapi import FastAPI
+
+    listener = socket.socket()
+    listener.bind(("127.0.0.1", 0))
+    serving = client.register_server("web", listener.getsockname()[1], address="127.0.0.1", ttl=3600, retire_timeout=600)
+    app = FastAPI()
+    app.get("/registered")(lambda: serving.registration is not None)
+    server = uvicorn.Server(uvicorn.Config(app, log_level="warning", lifespan="off"))
+    app.get("/stopping")(lambda: server.should_exit)
+    server.run([listener])
+
+
+def aiohttp_with_lifespan(client: Client) -> None:
+    from aiohttp import web
+
+    listener = socket.create_server(("127.0.0.1", 0))
+
+    async def registered(app: web.Application) -> AsyncIterator[None]:
+        async with client.lifespan("web", listener.getsockname()[1])(app):
+            yield
+
+    app = web.Application()
+    app.cleanup_ctx.append(registered)
+    web.run_app(app, sock=listener)
+
+
+def aiohttp_without_lifespan(client: Client) -> None:
+    from aiohttp import web
+
+    listener = socket.socket()
+    listener.bind(("127.0.0.1", 0))
+    limits.HANDLER_CHECK = 0
+    client.register_server("web", listener.getsockname()[1])
+    web.run_app(web.Application(), sock=listener)
 
 
 def worker(client: Client) -> None:

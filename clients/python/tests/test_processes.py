@@ -88,8 +88,9 @@ def test_greenlets_wait_together_and_see_no_event_loop(cluster: Cluster) -> None
         assert process.returncode == 0
 
 
-def test_uvicorn_serves_until_the_instance_has_retired(cluster: Cluster) -> None:
-    with running("serve", cluster) as process:
+@pytest.mark.parametrize("program", ["serve", "serve_without_lifespan"])
+def test_uvicorn_serves_until_the_instance_has_retired(cluster: Cluster, program: str) -> None:
+    with running(program, cluster) as process:
         call, _ = cluster.open_session()
         port = written(call, incarnation=1).operations[0].register.instance.endpoints[0].port
         url = f"http://127.0.0.1:{port}"
@@ -100,6 +101,12 @@ def test_uvicorn_serves_until_the_instance_has_retired(cluster: Cluster) -> None
         call.send(written=wire.SessionWritten(sequence=2, results=[wire.SessionResult()]))
         assert process.communicate(timeout=TIMEOUT)[1] == ""
         assert process.returncode in (0, -signal.SIGTERM)
+
+
+@pytest.mark.parametrize("program", ["aiohttp_with_lifespan", "aiohttp_without_lifespan"])
+def test_a_server_whose_stop_cannot_be_delayed_causes_a_warning(cluster: Cluster, program: str) -> None:
+    with running(program, cluster) as process:
+        assert any("closes its port before the instance retires" in line for line in process.stderr or ())
 
 
 def test_the_lifespan_waits_for_the_port(client: Client, cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:

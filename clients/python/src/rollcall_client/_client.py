@@ -191,7 +191,8 @@ class Client:
     ) -> Serving:
         """Like `lifespan`, for WSGI and other servers. It returns at once.
 
-        Call it on the main thread, after the server has set its signal handlers: for gunicorn, in `when_ready`.
+        Call it on the main thread, before the server listens or after it has set its signal handlers: for gunicorn,
+        in `when_ready`, and for Django under uvicorn, in `asgi.py`.
         """
         spec, ttl = describe(self._core.config, service, port, options)
         notify, server = listener("on_lost", on_lost, None), _server_options(listen, retire_timeout)

@@ -42,18 +42,20 @@ class Keeper:
         self._retire_timeout = retire_timeout
         self._is_main_thread = threading.current_thread() is threading.main_thread()
         self._session: Session | None = None
-        self._stopping = asyncio.Event()
+        self.listening = asyncio.Event()
+        self.stopping = asyncio.Event()
         self._stopped = asyncio.Event()
         engine.soon(lambda: engine.spawn(self._run()).add_done_callback(lambda _: self._stopped.set()))
 
     async def stop(self) -> None:
         """Returns when the server may close its port."""
-        self._stopping.set()
+        self.stopping.set()
         await self._stopped.wait()
 
     async def _run(self) -> None:
         if (bound := await self._await_port()) is None:
             return
+        self.listening.set()
         spec, endpoint = self._spec, self._spec.endpoints[0]
         if address := not endpoint.address and default_address(bound):
             for each in spec.endpoints:
@@ -63,7 +65,7 @@ class Keeper:
         with closing(Workers((sorted(self.engine.config.servers), key, self._listen))) as workers:
             workers.join(Role.SERVING)
             starting = self.engine.spawn(self._register(workers, bound))
-            while not await wait(self._stopping, limits.WORKER_FILE_TOUCH):
+            while not await wait(self.stopping, limits.WORKER_FILE_TOUCH):
                 workers.touch()
             await self._leave(workers, starting)
 
@@ -86,7 +88,7 @@ class Keeper:
                 log.warning(
                     "not registered: nothing listens on %s in this process; check `port` or set `listen`", expected[0]
                 )
-            if await wait(self._stopping, limits.BACKOFF_MIN):
+            if await wait(self.stopping, limits.BACKOFF_MIN):
                 return None
 
     def _may_serve_through_proxy(self, own: Sequence[Address] | None) -> bool:
@@ -101,7 +103,7 @@ class Keeper:
             self.engine.soon(workers.record_loss)
             self._on_lost(error)
 
-        while not self._stopping.is_set():
+        while not self.stopping.is_set():
             if workers.has_lost():
                 workers.leave(Role.SERVING)
                 return
@@ -119,7 +121,7 @@ class Keeper:
                 log.warning("not registered yet: %s", error)
             except RollcallError as error:
                 log.error("the registration was rejected: %s", error)
-                await wait(self._stopping, limits.REJECTED_RETRY)
+                await wait(self.stopping, limits.REJECTED_RETRY)
             else:
                 self.registration = Registration(session)
                 # Only a warning, since a sidecar or an address translation may forward the calls.

@@ -15,6 +15,7 @@ from ._config import Address
 from ._errors import ClosedError
 from ._keeper import Keeper
 from ._registration import Registration
+from ._serving import is_of_event_loop, warn_of_early_stop
 
 
 class Lifespan:
@@ -80,6 +81,8 @@ def _delayed_signals(stopping: asyncio.Event, retired: asyncio.Task[None]) -> It
             loop.call_soon_threadsafe(retire_first, number)
 
     if threading.current_thread() is threading.main_thread():
+        if is_of_event_loop(signal.getsignal(signal.SIGTERM)):
+            warn_of_early_stop()
         for number in (signal.SIGINT, signal.SIGTERM):
             if callable(handler := signal.getsignal(number)):
                 former[number] = handler

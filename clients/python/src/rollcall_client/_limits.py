@@ -19,6 +19,7 @@ THREAD_CHECK = 1.0
 GREENLET_POLL = 0.005
 RESUME_WAIT = 0.5  # A forked child waits this long for current data, and then uses its parent's.
 LISTEN_WARNING = 30.0
+HANDLER_CHECK = 1.0
 WORKER_POLL = 0.2
 WORKER_FILE_TOUCH = 3_600.0
 STOP_GRACE = 1.0  # For the confirmation of a retirement, after its wait for callers.
