@@ -105,7 +105,9 @@ def serve_without_lifespan(client: Client) -> None:
 
     listener = socket.socket()
     listener.bind(("127.0.0.1", 0))
-    serving = client.register_server("web", listener.getsockname()[1], address="127.0.0.1", ttl=3600, retire_timeout=600)
+    serving = client.register_server(
+        "web", listener.getsockname()[1], address="127.0.0.1", ttl=3600, retire_timeout=600
+    )
     app = FastAPI()
     app.get("/registered")(lambda: serving.registration is not None)
     server = uvicorn.Server(uvicorn.Config(app, log_level="warning", lifespan="off"))

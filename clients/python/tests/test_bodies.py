@@ -1,4 +1,5 @@
 import asyncio
+import importlib
 import weakref
 from collections.abc import Iterator
 from typing import Any
@@ -13,7 +14,7 @@ from backend import Backend
 from scripted import TIMEOUT, Cluster, serve
 from senders import Connect
 
-from rollcall_client import Client
+from rollcall_client import Client, _urllib3_private
 from rollcall_client._meter import report_of
 
 BREAKS = (httpx.TransportError, httpx2.TransportError, requests.RequestException, aiohttp.ClientError)
@@ -45,6 +46,12 @@ def test_a_broken_body_is_one_error(client: Client, connect: Connect) -> None:
         assert figures(client) == ERROR, how
     send("GET", "http://web/body/complete")
     assert figures(client) == SUCCESS
+
+
+def test_an_unknown_urllib3_causes_a_warning(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+    monkeypatch.delattr(urllib3.HTTPResponse, "_error_catcher")
+    importlib.reload(_urllib3_private)
+    assert "broken response bodies are not reported" in caplog.text
 
 
 def test_client_errors_never_include_errors(client: Client, connect: Connect) -> None:

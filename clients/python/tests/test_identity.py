@@ -17,6 +17,7 @@ from urllib.parse import quote
 
 import aiohttp
 import grpc
+import httpcore
 import httpx
 import pytest
 import requests
@@ -149,6 +150,46 @@ def test_an_unknown_transport_sends_nothing(start: Start, client: Client, tmp_pa
     with pytest.raises(RollcallError, match=r"^connector: cannot use mutual TLS"):
         asyncio.run(send())
     assert relay.connections == 0
+
+
+def test_httpx_needs_private_fields_only_to_secure_a_base(
+    start: Start, rules: Rules, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    relay = start("web")
+    monkeypatch.setattr("httpcore.ConnectionPool", type("RenamedPool", (httpcore.ConnectionPool,), {}))
+    with httpx.Client(transport=client.transport(httpx.HTTPTransport()), timeout=TIMEOUT) as http:
+        with pytest.raises(httpx.ConnectError, match=r"cannot copy its private fields; omit it"):
+            http.get("http://web/")
+        assert relay.connections == 0
+        with httpx.Client(transport=client.transport(), timeout=TIMEOUT) as default:
+            assert relay.caller(default.get("http://web/")) == "front"
+        rules.set(OPEN, relay.server_port)
+        assert relay.caller(http.get("http://web/")) == "plaintext"
+
+
+def test_an_unknown_aiohttp_fails_only_with_mutual_tls(
+    start: Start, rules: Rules, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    relay = start("web")
+    monkeypatch.setattr(aiohttp.ClientRequest, "ssl", True)
+    with ExitStack() as stack:
+        send = sender("aiohttp", client, stack)
+        with pytest.raises(aiohttp.ClientConnectionError, match=r"^aiohttp: cannot use mutual TLS, since version"):
+            send("GET", "http://web/")
+        assert relay.connections == 0
+        rules.set(OPEN, relay.server_port)
+        assert relay.caller(send("GET", "http://web/")) == "plaintext"
+
+
+def test_an_unknown_aiohttp_follows_no_redirect_in_plaintext(
+    start: Start, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    relay = start("web")
+    renamed = property(lambda response: vars(response).setdefault("renamed", response._headers))
+    monkeypatch.setattr(aiohttp.ClientResponse, "headers", renamed)
+    with ExitStack() as stack, pytest.raises(RollcallError, match=r"^aiohttp: cannot keep a redirect"):
+        sender("aiohttp", client, stack)("GET", "http://web/307", headers={"Move-To": f"{relay_url(relay)}/a"})
+    assert (set(relay.callers.values()), len(relay.arrivals)) == ({"front"}, 1)
 
 
 def relay_url(relay: Relay) -> str:

@@ -1,15 +1,13 @@
 """The transports that send for httpx: one for each name that TLS verifies, since a pool tells only addresses apart."""
 
-import copy
-import inspect
 import sys
-from collections.abc import Callable
 from functools import cache
 from typing import Any
 
 from . import _limits as limits
 from ._errors import invalid
 from ._http import Call
+from ._httpx_private import copier, secure_copier
 from ._httpx_secure import SecurePools
 from ._identity import CallTls
 
@@ -26,7 +24,7 @@ class Pools:
         is_transport = hasattr(base, "handle_request") or hasattr(base, "handle_async_request")
         is_factory = isinstance(base, type) or not is_transport
         self._given = None if is_factory else base
-        self._factory = base if is_factory else _copier(base)
+        self._factory = base if is_factory else copier(base)
         self._default_class = default_class
         self._transports: dict[tuple[object, str], Any] = {}
         self.secure = SecurePools(self._create_secure)
@@ -49,41 +47,22 @@ class Pools:
     def all(self) -> list[Any]:
         return [each for each in (self._given, *self._transports.values(), *self.secure.all()) if each is not None]
 
-    def _create(self, library: Any) -> Any:
+    def _create(self, library: Any, **options: object) -> Any:
         if self._factory:
             return self._factory()
         # By default, httpx keeps 20 connections, and so reuses none in a round over more instances.
         size = library.Limits(max_connections=limits.POOL_SIZE, max_keepalive_connections=limits.POOL_SIZE)
-        return getattr(library, self._default_class)(limits=size)
+        return getattr(library, self._default_class)(limits=size, **options)
 
     def _create_secure(self, library: Any, tls: CallTls) -> Any:
-        base = self.get(library)
-        # The program behind a relay speaks what the base speaks without TLS.
-        http1 = getattr(getattr(base, "_pool", None), "_http1", True)
-        context = tls.context if http1 else tls._http2_context()
-        create = _copier(base, ssl_context=context, http1=http1, http2=not http1)
+        if self._given is None and self._factory is None:
+            return self._create(library, verify=tls.context)
+        create = secure_copier(self.get(library), tls)
         if create is None:
             raise invalid(
                 "base",
-                f"cannot use mutual TLS, which {tls.identity} needs; pass an {self._default_class} without a proxy,"
+                f"cannot use mutual TLS, which {tls.identity} needs, since Rollcall cannot copy its private fields;"
+                f" omit it, or pass an {self._default_class} of a tested version without a proxy,"
                 " and put wrappers around Rollcall's transport",
             )
         return create()
-
-
-def _copier(base: Any, **changes: object) -> Callable[[], Any] | None:
-    """httpx has no public way to copy a transport's options. Returns None unless all of them are found."""
-    pool: Any = getattr(base, "_pool", None)
-    if type(pool).__name__ not in ("ConnectionPool", "AsyncConnectionPool"):
-        return None
-    try:
-        options = {name: getattr(pool, f"_{name}") for name in inspect.signature(type(pool)).parameters}
-    except AttributeError:
-        return None
-
-    def create() -> Any:
-        transport = copy.copy(base)
-        transport._pool = type(pool)(**options | changes)
-        return transport
-
-    return create

@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 import aiohttp
-from aiohttp.client_reqrep import ConnectionKey
-from multidict import CIMultiDictProxy
 from yarl import URL
 
+from ._aiohttp_private import set_location, set_tls
 from ._errors import RollcallError, invalid
 from ._http import Call, Services, redirected
 from ._reasons import is_cancellation
 
 __all__ = ["DiscoveryError", "Middleware"]
-
-if "server_hostname" not in getattr(ConnectionKey, "_fields", ()):
-    raise ImportError(f"aiohttp {aiohttp.__version__} shares connections between TLS names; install 3.14.1 or later")
 
 
 class DiscoveryError(RollcallError, aiohttp.ClientConnectionError):
@@ -37,12 +35,7 @@ class Middleware:
             return _redirected(None, request, await handler(request))
         call = await self._begin(request)
         while True:
-            # Other connectors may ignore the TLS settings of a request.
-            if call.tls and not isinstance(request.session.connector, aiohttp.TCPConnector):
-                problem = f"cannot use mutual TLS, which {call.tls.identity} needs; use a TCPConnector"
-                cause = invalid("connector", problem)
-                raise _discovery_error(cause) from cause
-            with call:
+            with _mutual_tls(call, request), call:
                 try:
                     response = await _send(call, request, handler)
                 except (aiohttp.ClientConnectionError, aiohttp.ClientResponseError, asyncio.TimeoutError) as error:
@@ -77,6 +70,25 @@ def _discovery_error(cause: RollcallError) -> DiscoveryError:
     return error
 
 
+@contextmanager
+def _mutual_tls(call: Call, request: aiohttp.ClientRequest) -> Iterator[None]:
+    if call.tls is None:
+        yield
+        return
+    own = request.ssl
+    try:
+        # Other connectors may ignore the TLS settings of a request.
+        if not isinstance(request.session.connector, aiohttp.TCPConnector):
+            raise invalid("connector", f"cannot use mutual TLS, which {call.tls.identity} needs; use a TCPConnector")
+        set_tls(request, call.tls.context)
+    except RollcallError as cause:
+        raise _discovery_error(cause) from cause
+    try:
+        yield
+    finally:
+        set_tls(request, own)
+
+
 async def _send(
     call: Call, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
@@ -86,14 +98,10 @@ async def _send(
     request.server_hostname = call.server_name or name
     request.headers["Host"] = call.host if host == url.raw_host else host
     request.proxy = None
-    # aiohttp has no public way to change this. Its pool keeps the connections of each context apart.
-    tls = request._ssl
-    request._ssl = call.tls.context if call.tls else tls
     try:
         return await handler(request)
     finally:
         request.url, request.server_hostname, request.headers["Host"] = url, name, host
-        request._ssl = tls
 
 
 def _redirected(
@@ -101,10 +109,7 @@ def _redirected(
 ) -> aiohttp.ClientResponse:
     location = response.headers.get("Location", "") if 300 <= response.status < 400 else ""
     if location and (changed := redirected(str(request.url), location, call)) != location:
-        headers = response.headers.copy()
-        headers["Location"] = changed
-        # aiohttp has no public way to change the headers of a response.
-        response._headers = response._cache["headers"] = CIMultiDictProxy(headers)
+        set_location(response, changed)
     return response
 
 

@@ -1,10 +1,6 @@
 """An adapter for requests. Create it with `Client.adapter`."""
 
 import copy
-import weakref
-from collections.abc import Iterator
-from contextlib import contextmanager
-from traceback import walk_tb
 from typing import Any, cast
 from urllib.parse import urlsplit
 
@@ -16,7 +12,7 @@ from . import _limits as limits
 from ._errors import RollcallError, invalid
 from ._http import Call, Services, redirected
 from ._identity import CallTls
-from ._reasons import causes, is_cancellation
+from ._urllib3_private import was_sent, watch_body
 
 __all__ = ["Adapter", "DiscoveryError"]
 
@@ -73,13 +69,13 @@ class Adapter(BaseAdapter):
                 try:
                     response = base.send(addressed, timeout=limit, proxies={}, **options)
                 except (requests.ConnectionError, requests.Timeout) as error:
-                    if not call.failed(error, sent=_was_sent(error), timed_out=isinstance(error, requests.Timeout)):
+                    if not call.failed(error, sent=was_sent(error), timed_out=isinstance(error, requests.Timeout)):
                         raise
                     continue
                 if not call.responded(response.status_code, response.headers.get("content-type", "")):
                     # Redirects and digest authentication continue with the name of the service.
                     vars(response).update(url=request.url, request=request, connection=self)
-                    _watch_body(call, response)
+                    watch_body(call, response)
                     return _redirected(call, request, response)
                 response.close()
 
@@ -160,49 +156,3 @@ def _verifying(base: BaseAdapter, name: str) -> BaseAdapter:
     view.poolmanager = manager = copy.copy(view.poolmanager)
     manager.connection_pool_kw = {**manager.connection_pool_kw, "server_hostname": name}
     return cast(BaseAdapter, view)
-
-
-def _was_sent(error: Exception) -> bool:
-    cause = getattr(error.args[0], "reason", None) if error.args else None
-    if isinstance(cause, urllib3.exceptions.ConnectTimeoutError | urllib3.exceptions.NewConnectionError):
-        return False
-    # A failed TLS handshake has the same exceptions as a failed response. Only their origin differs.
-    return not any(
-        (frame.f_globals.get("__name__"), frame.f_code.co_name) == ("urllib3.connection", "connect")
-        for each in causes(error)
-        for frame, _ in walk_tb(each.__traceback__)
-    )
-
-
-def _watch_body(call: Call, response: requests.Response) -> None:
-    """urllib3 has no public hook, and programs rely on the class of `raw`. All its reads use `_error_catcher`."""
-    kind: Any = type(response.raw)
-    if not hasattr(kind, "_error_catcher"):
-        return
-    reference: Any = weakref.ref(response.raw)  # A cycle would keep the connection of a dropped response open.
-
-    @contextmanager
-    def error_catcher() -> Iterator[None]:
-        if reference().closed:
-            call.body_closed()
-        try:
-            with kind._error_catcher(reference()):
-                yield
-        except (urllib3.exceptions.ProtocolError, urllib3.exceptions.SSLError):
-            call.body_broke()
-            raise
-        except BaseException as error:
-            if isinstance(error, urllib3.exceptions.ReadTimeoutError) or is_cancellation(error):
-                call.body_abandoned(not is_cancellation(error))
-            raise
-        if reference().closed:
-            # urllib3 1.26 accepts a body that is shorter than its Content-Length.
-            (call.body_broke if getattr(reference()._fp, "length", 0) else call.body_closed)()
-
-    def shutdown() -> None:
-        call.body_closed()
-        kind.shutdown(reference())
-
-    vars(response.raw)["_error_catcher"] = error_catcher
-    if hasattr(kind, "shutdown"):
-        vars(response.raw)["shutdown"] = shutdown
