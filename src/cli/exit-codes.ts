@@ -1,5 +1,6 @@
 import { unreachable } from '../base/assert.ts';
 import type { ClientCode, ClientError, ClientReason } from '../client/client-error.ts';
+import { problemOf } from '../domain/released-texts.ts';
 
 /** The exit codes of the process; docs/reference/cli.md explains each. */
 export const exitCodes = {
@@ -134,6 +135,7 @@ function exitCodeOf(code: ClientCode, reason: ClientReason): number {
 /** Maps request fields to their options, where the names differ. */
 const optionOf: ReadonlyMap<string, string> = new Map([
   ['namespace', '--namespace or ROLLCALL_NAMESPACE'],
+  ['service', "the service's name (-n names its namespace)"],
   ['tls.ca', '--ca or ROLLCALL_CA'],
   ['tls.certificate', '--certificate or ROLLCALL_CERTIFICATE'],
   ['tls.key', '--key or ROLLCALL_KEY'],
@@ -148,28 +150,26 @@ export const startHint =
 const status = 'rollcall cluster status';
 const lookHint = `check whether it was applied: \`rollcall discover SERVICE\`, \`${status}\``;
 
+/** By the fact `problem`. */
+const problemHints: ReadonlyMap<string, string> = new Map([
+  ['not-client-port', 'correct --server or ROLLCALL_SERVER'],
+  ['certificate-expired', 'check your clock, or renew the certificates of the members: `rollcall certs renew`'],
+  ['certificate-untrusted', 'name the ca.crt of this cluster with --ca or ROLLCALL_CA'],
+  ['member-too-old', `a member is too old for this; upgrade all, and see their levels with \`${status} --wide\``],
+  ['login-ended', 'run `rollcall login`'],
+  ['expired', 'get a new token or certificate, and name its file if the path changes'],
+]);
+
 function hintOf(error: ClientError, takesStale: boolean): string {
   if (error.mayHaveApplied) return lookHint;
-  // The address is not the member's client port, and the message names the correct one.
-  if (/clients connect to|`listen\.client`/.test(error.message)) return 'correct --server or ROLLCALL_SERVER';
-  if (error.reason === 'UNREACHABLE' && error.message.includes('certificate has expired'))
-    return 'check your clock, or renew the certificates of the members: `rollcall certs renew`';
-  if (error.reason === 'UNREACHABLE' && /unable to (?:verify|get)|self.signed/.test(error.message))
-    return 'name the ca.crt of this cluster with --ca or ROLLCALL_CA';
+  const ofProblem = problemHints.get(problemOf(error) ?? '');
+  if (ofProblem !== undefined) return ofProblem;
   const { reason } = error;
   if (reason === 'CALLS_AT_RISK') return 'do that and run the command again, or accept the risk with --force';
   if (reason === 'NOT_ISSUING' || reason === 'NO_ISSUER' || reason === 'NO_IDENTITY')
     return 'see docs/guides/secure-calls.md';
   if (reason === 'LOGIN_UNAVAILABLE')
     return 'try again later, or name other credentials: --certificate and --key, or --token-file';
-  // An older member sees a policy of a new kind as missing.
-  if (
-    reason === 'INVALID_FIELD' &&
-    /\bpolicy: is missing|this member does not know|upgrade all members/.test(error.message)
-  )
-    return `a member is too old for this; upgrade all, and see their levels with \`${status} --wide\``;
-  // As `-A -o name` prints it.
-  if (error.field === 'service' && /"[a-z0-9.-]+\/[\w.-]+"/.test(error.message)) return 'name the namespace with -n';
   return hintByReason(reason, error, takesStale);
 }
 
@@ -232,7 +232,7 @@ function hintByReason(reason: CommonReason, error: ClientError, takesStale: bool
     case 'BAD_ANSWER':
       return 'check that --server names Rollcall members of this version: `rollcall --version`';
     case 'UNAUTHENTICATED':
-      return credentialHint(error);
+      return 'name your files with --ca, --certificate and --key, or --token-file; or run `rollcall login`';
     case 'PERMISSION_DENIED':
       return 'see who you are with `rollcall whoami`, and add --can to test a permission';
     case 'NOT_CALLABLE':
@@ -246,10 +246,4 @@ function hintByReason(reason: CommonReason, error: ClientError, takesStale: bool
     default:
       return unreachable(reason);
   }
-}
-
-function credentialHint({ message }: ClientError): string {
-  if (/\blog in again\b/.test(message)) return 'run `rollcall login`';
-  if (/\bexpired\b/.test(message)) return 'get a new token or certificate, and name its file if the path changes';
-  return 'name your files with --ca, --certificate and --key, or --token-file; or run `rollcall login`';
 }

@@ -62,7 +62,7 @@ export class ClientError extends Error {
   readonly address: string | undefined;
   /** For writes: the change may have been applied although it was not acknowledged. */
   readonly mayHaveApplied: boolean;
-  /** Machine-readable details from the member; docs/reference/errors.md lists them. */
+  /** Machine-readable details; docs/reference/errors.md lists them. */
   readonly facts: Readonly<Record<string, string>>;
 
   constructor(code: ClientCode, reason: ClientReason, message: string, options: ClientErrorOptions = {}) {
@@ -156,10 +156,14 @@ export class ClientError extends Error {
     }
     const reason = connectionReason(error);
     if (reason === undefined) {
-      return new ClientError(code, 'UNRECOGNISED', `${address}: ${noClientPort(message) ?? message}`, options);
+      const why = noClientPort(message);
+      const own = why === undefined ? options : { ...options, facts: { problem: 'not-client-port' } };
+      return new ClientError(code, 'UNRECOGNISED', `${address}: ${why ?? message}`, own);
     }
-    const why = reason === 'UNREACHABLE' ? `no connection (${whyUnreachable(message)})` : message;
-    return new ClientError('UNAVAILABLE', reason, `${address}: ${why}`, options);
+    if (reason === 'BROKEN') return new ClientError('UNAVAILABLE', reason, `${address}: ${message}`, options);
+    const { problem, why } = whyUnreachable(message);
+    const own = problem === undefined ? options : { ...options, facts: { problem } };
+    return new ClientError('UNAVAILABLE', reason, `${address}: no connection (${why})`, own);
   }
 }
 
@@ -183,13 +187,19 @@ function noClientPort(message: string): string | undefined {
   return 'this is not the client port of a member; use the port of `listen.client`, such as 127.0.0.1:7400';
 }
 
-function whyUnreachable(message: string): string {
-  const cause = connectFailure(message);
-  if (cause === 'TLS: wrong version number') return 'this port does not use TLS, and this client does';
-  if (cause.includes('before secure TLS connection')) return `${cause}; perhaps this port does not use TLS`;
+/** grpc-js passes on only the text of a connection's error. */
+function whyUnreachable(message: string): { readonly why: string; readonly problem?: string } {
+  const why = connectFailure(message);
+  if (why === 'TLS: wrong version number') return { why: 'this port does not use TLS, and this client does' };
+  if (why.includes('before secure TLS connection')) return { why: `${why}; perhaps this port does not use TLS` };
+  if (why.includes('certificate has expired')) return { why, problem: 'certificate-expired' };
+  if (/unable to (?:verify|get)|self.signed/.test(why)) return { why, problem: 'certificate-untrusted' };
   // An HTTP/1 response causes the first error; a TLS server that offers only HTTP/1 causes the second.
-  if (!cause.startsWith('Protocol error') && !cause.includes('no application protocol')) return cause;
-  return 'this is not a gRPC port, but perhaps the HTTP port of a member; use the port of `listen.client`';
+  if (!why.startsWith('Protocol error') && !why.includes('no application protocol')) return { why };
+  return {
+    why: 'this is not a gRPC port, but perhaps the HTTP port of a member; use the port of `listen.client`',
+    problem: 'not-client-port',
+  };
 }
 
 function codeName(code: number): ClientCode {

@@ -139,6 +139,14 @@ export function invalidField(field: string, problem: string): RollcallError {
   return new RollcallError('INVALID_FIELD', `${field}: ${problem}`, { field });
 }
 
+/** INVALID_FIELD for a field that needs a newer member. */
+export function tooNewField(
+  field: string,
+  problem: string = 'has fields that this member does not know',
+): RollcallError {
+  return new RollcallError('INVALID_FIELD', `${field}: ${problem}`, { field, facts: { problem: 'member-too-old' } });
+}
+
 /**
  * A write, sync or read of the disk failed, or the data read is corrupt. Nothing may be acknowledged after it: the
  * process ends with this message. A failed sync is never retried, since the system may have dropped the data.

@@ -91,7 +91,7 @@ export class ProcessFacts {
   readonly read = (): OwnFacts => {
     const { config, droppedLogLines } = this.#options;
     if (droppedLogLines() > this.#droppedLines)
-      this.incidents.note('telemetry-lost', `${this.#who} drops log lines`, 'their reader is too slow', 'log');
+      this.incidents.note('telemetry-lost', 'log lines are dropped', 'their reader is too slow', 'log');
     this.#droppedLines = droppedLogLines();
     return {
       findings: [...this.#ofCluster(), ...this.#ofFiles(), ...this.incidents.findings()],

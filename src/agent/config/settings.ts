@@ -100,9 +100,9 @@ export function checkPlaintext({ members, preferredMembers = [], requireTls }: A
   );
   if (plain.length === 0) return;
   const hosts = [...new Set(plain.map(({ host }) => host))].join(', ');
-  const problem = `all tokens would travel to ${hosts} in plaintext; give the members TLS, and the agent --ca`;
-  if (requireTls === true) throw fileError('--require-tls', problem);
-  log.warn(`${problem.replace('would travel', 'travel')}. --require-tls forbids plaintext`);
+  const how = `to ${hosts} in plaintext; give the members TLS, and the agent --ca`;
+  if (requireTls === true) throw fileError('--require-tls', `all tokens would travel ${how}`);
+  log.warn(`all tokens travel ${how}. --require-tls forbids plaintext`);
 }
 
 function hostOf(member: URL): string {

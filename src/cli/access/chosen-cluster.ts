@@ -71,8 +71,7 @@ export function chooseCluster(command: Command, environment: Environment): Chose
   };
   if (isOnCommandLine(command, 'server')) return chosen;
   const hasOtherTarget = current !== defaultContext && login === undefined;
-  if (hasOtherTarget && usesLogin)
-    return { ...chosen, problem: unknownContext(environment, current, 'the current context') };
+  if (hasOtherTarget && usesLogin) return { ...chosen, problem: unknownContext(environment, current, true) };
   // `run`, `watch` and `lock` set the variables on purpose.
   if ((environment['ROLLCALL_SERVICE'] ?? environment['ROLLCALL_LOCK']) !== undefined) return chosen;
   const note = hasOtherTarget ? overrideNote(command, environment) : undefined;
@@ -167,10 +166,11 @@ export function existingLogin(environment: Environment, name: string): StoredLog
   return login;
 }
 
-export function unknownContext(environment: Environment, name: string, what = 'the context'): CliError {
+export function unknownContext(environment: Environment, name: string, isCurrent = false): CliError {
+  const what = isCurrent ? 'the current context' : 'the context';
   const names = readLogins(environment).map((login) => login.name);
   const add = 'add it with `rollcall login NAME --server HOST:PORT`';
-  const choose = what === 'the context' ? '' : ' with `rollcall context use NAME`';
+  const choose = isCurrent ? ' with `rollcall context use NAME`' : '';
   const hint = names.length === 0 ? add : `choose one of ${names.join(', ')}${choose}, or ${add}`;
   return new CliError(exitCodes.usage, `${what} "${name}" has no login`, hint, { field: 'context' });
 }

@@ -15,6 +15,7 @@ import { Permissions } from './permissions.ts';
 import { isWrite, type Job, type Plan, planOf } from './plan.ts';
 import { printReport } from './report.ts';
 import { isChange, type Step } from './steps.ts';
+import { problemOf } from '../../domain/released-texts.ts';
 
 export interface ReconcileFlags {
   readonly source?: string;
@@ -94,8 +95,8 @@ async function lockSource(
     });
 }
 
-function isRestorePause({ message }: ClientError): boolean {
-  return message.includes('the cluster was restored a moment ago');
+function isRestorePause(error: ClientError): boolean {
+  return problemOf(error) === 'restored';
 }
 
 async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<void> {

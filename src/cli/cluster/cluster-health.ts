@@ -147,8 +147,8 @@ function differentVersions({ reports }: FoundCluster): Problem[] {
 }
 
 /** Advice for a member that is waiting to join. */
-const nextOfJoining =
-  'wait; if there is no leader, start the silent members; if more than half of the voters have lost their disks, ' +
+const nextOfForming =
+  'start the members that it waits for, and the silent ones; if more than half of the voters have lost their disks, ' +
   'recover the cluster: see docs/operating/disaster.md';
 
 function problemsOf(surveyed: SurveyedMember, nowMs: number): Problem[] {
@@ -160,9 +160,7 @@ function problemsOf(surveyed: SurveyedMember, nowMs: number): Problem[] {
     found.push(problem(kind, memberId, `${who} ${message}`, next));
   };
   if (report.role === 'forming') {
-    const isJoining = report.waitingFor.startsWith('the cluster ');
-    const next = isJoining ? nextOfJoining : 'start the members that it waits for';
-    add('not-ready', `waits for ${report.waitingFor}${isJoining ? '' : ' to form the cluster'}`, next);
+    add('not-ready', `waits for ${report.waitingFor}`, nextOfForming);
   } else if (report.role === 'starting') {
     add('not-ready', 'is starting: it reads its data directory', 'ask again in a moment');
   } else if (cluster?.leader !== undefined && peerOf(surveyed)?.reachable === false) {
@@ -186,7 +184,8 @@ function problemsOf(surveyed: SurveyedMember, nowMs: number): Problem[] {
   if (lag > lagMax && kindOf(surveyed) !== 'learner') {
     add('behind', `is behind: its state lacks ${lag} committed entries`, lagAdvice);
   }
-  for (const [kind, message] of resourceProblems(report, nowMs)) add(kind, message, problemKinds[kind].next);
+  for (const [kind, text, detail] of resourceProblems(report, nowMs))
+    add(kind, detail === undefined ? text : `${text}: ${detail}`, problemKinds[kind].next);
   return found;
 }
 

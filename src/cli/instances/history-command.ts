@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Change } from '../../client/types.ts';
-import { isCrash } from '../../domain/instances/exit-reason.ts';
+import { isCrash } from '../../domain/released-texts.ts';
 import { stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
 import { type Column, wideText } from '../output/output.ts';

@@ -1,16 +1,13 @@
 import { downReasonKey } from '../../domain/instances/host.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
-import type { Check } from './local-check.ts';
+import type { Check, CheckFailure } from './local-check.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
 /** Describes a failed check for all readers of the service. URLs and script output may be secret, and are left out. */
-export function downReason(check: Check | undefined, why: string): string {
-  if (check === undefined || check.kind === 'script') return 'its check script fails';
-  const status = / answers (\d{3})$/.exec(why)?.[1];
-  const cause = / (?:within \d+ ms)$/.test(why) ? 'timeout' : /ECONN[A-Z]+|not serving/.exec(why)?.[0];
-  const detail = status === undefined ? cause : `status ${status}`;
-  return `its ${check.kind} check fails${detail === undefined ? '' : `: ${detail}`}`;
+export function downReason(check: Check, { cause }: CheckFailure): string {
+  if (check.kind === 'script') return 'its check script fails';
+  return `its ${check.kind} check fails${cause === undefined ? '' : `: ${cause}`}`;
 }
 
 /** Sets or removes the reason. It is omitted if the metadata is full, since the status must still be accepted. */

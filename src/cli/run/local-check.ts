@@ -22,6 +22,13 @@ export type NetworkCheck =
       readonly authority?: string;
     };
 
+export interface CheckFailure {
+  /** May contain a URL or a script's output, which can be secret. */
+  readonly why: string;
+  /** What all readers of the service may see, such as `status 503`. */
+  readonly cause?: string | undefined;
+}
+
 /** `http://…`, `https://…`, `tcp://host:port`, `grpc://host:port` or `grpc://host:port/service`. */
 export function parseCheck(text: string): NetworkCheck {
   const [, scheme] = /^([a-z]+):\/\//.exec(text) ?? [];
@@ -56,7 +63,7 @@ export function addressOf(check: NetworkCheck): { readonly host: string; readonl
  * Checks once. Resolves with undefined if the check passes, otherwise with the reason; never rejects. The signal ends a
  * script; the others end soon by themselves.
  */
-export function runCheck(check: Check, timeoutMs: number, signal?: AbortSignal): Promise<string | undefined> {
+export function runCheck(check: Check, timeoutMs: number, signal?: AbortSignal): Promise<CheckFailure | undefined> {
   switch (check.kind) {
     case 'http':
       return checkHttp(check, timeoutMs);
@@ -65,7 +72,7 @@ export function runCheck(check: Check, timeoutMs: number, signal?: AbortSignal):
     case 'grpc':
       return checkGrpc(check, timeoutMs);
     case 'script':
-      return runScript(check, timeoutMs, signal);
+      return runScript(check, timeoutMs, signal).then((why) => (why === undefined ? undefined : { why }));
     default:
       return unreachable(check);
   }
@@ -75,10 +82,11 @@ export function runCheck(check: Check, timeoutMs: number, signal?: AbortSignal):
 function checkHttp(
   { authority, url }: Extract<Check, { kind: 'http' }>,
   timeoutMs: number,
-): Promise<string | undefined> {
+): Promise<CheckFailure | undefined> {
   const get = url.startsWith('https:') ? httpsGet : httpGet;
   return new Promise((resolve) => {
     const signal = AbortSignal.timeout(timeoutMs);
+    const ofStatus = (code?: number): CheckFailure => ({ why: `${url} answers ${code}`, cause: `status ${code}` });
     const request = get(
       url,
       {
@@ -89,35 +97,35 @@ function checkHttp(
       (response) => {
         const { statusCode = 0 } = response;
         response.destroy();
-        resolve(statusCode >= 200 && statusCode < 400 ? undefined : `${url} answers ${statusCode}`);
+        resolve(statusCode >= 200 && statusCode < 400 ? undefined : ofStatus(statusCode));
       },
     );
     // Without this listener, Node.js drops the connection, and emits neither a response nor an error.
     request.on('upgrade', ({ statusCode }, socket) => {
       socket.destroy();
-      resolve(`${url} answers ${statusCode}`);
+      resolve(ofStatus(statusCode));
     });
     request.on('error', (error) => {
-      resolve(signal.aborted ? `${url} does not answer within ${timeoutMs} ms` : `${url}: ${messageOf(error)}`);
+      resolve(signal.aborted ? late(`${url} does not answer`, timeoutMs) : failure(`${url}: ${messageOf(error)}`));
     });
   });
 }
 
 function checkTcp({ host, port }: { readonly host: string; readonly port: number }, timeoutMs: number) {
-  return new Promise<string | undefined>((resolve) => {
+  return new Promise<CheckFailure | undefined>((resolve) => {
     const socket = connect({ host, port });
-    const timer = setTimeout(() => end(`${host}:${port} accepts no connection within ${timeoutMs} ms`), timeoutMs);
-    const end = (why: string | undefined): void => {
+    const timer = setTimeout(() => end(late(`${host}:${port} accepts no connection`, timeoutMs)), timeoutMs);
+    const end = (result: CheckFailure | undefined): void => {
       clearTimeout(timer);
       socket.destroy();
-      resolve(why);
+      resolve(result);
     };
     socket.once('connect', () => end(undefined));
-    socket.once('error', (error) => end(messageOf(error)));
+    socket.once('error', (error) => end(failure(messageOf(error))));
   });
 }
 
-function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): Promise<string | undefined> {
+function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): Promise<CheckFailure | undefined> {
   const address = formatAddress(check);
   const client = new Client(address, credentials.createInsecure(), {
     'grpc.enable_http_proxy': 0,
@@ -134,11 +142,20 @@ function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): 
       { deadline },
       (error, serves) => {
         client.close();
-        if (error !== null) resolve(`${address}: ${status[error.code]}: ${error.details}`);
-        else resolve(serves ? undefined : `${address} reports that it is not serving`);
+        if (error !== null) resolve(failure(`${address}: ${status[error.code]}: ${error.details}`));
+        else resolve(serves ? undefined : { why: `${address} reports that it is not serving`, cause: 'not serving' });
       },
     );
   });
+}
+
+function late(what: string, timeoutMs: number): CheckFailure {
+  return { why: `${what} within ${timeoutMs} ms`, cause: 'timeout' };
+}
+
+/** grpc-js has the system's error code only in its text. */
+function failure(why: string): CheckFailure {
+  return { why, cause: /ECONN[A-Z]+/.exec(why)?.[0] };
 }
 
 function formatAddress({ host, port }: { readonly host: string; readonly port: number }): string {

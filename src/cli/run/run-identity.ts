@@ -203,10 +203,10 @@ export class RunIdentity {
   ): () => Promise<string | undefined> {
     let [last, endMs, failed] = [Promise.resolve<string | undefined>(undefined), Number.NEGATIVE_INFINITY, false];
     const run = async (local: NetworkCheck): Promise<string | undefined> => {
-      const why = await runCheck(local, timeoutMs);
-      if (why !== undefined && !failed) this.#warn(`the members' check fails: ${why}`);
-      [endMs, failed] = [this.#clock.monotonicMs() + checkCacheMs, why !== undefined];
-      return why && downReason(local, why);
+      const failure = await runCheck(local, timeoutMs);
+      if (failure !== undefined && !failed) this.#warn(`the members' check fails: ${failure.why}`);
+      [endMs, failed] = [this.#clock.monotonicMs() + checkCacheMs, failure !== undefined];
+      return failure && downReason(local, failure);
     };
     return () => {
       if (this.#clock.monotonicMs() >= endMs) [last, endMs] = [run(localOf()), Number.POSITIVE_INFINITY];

@@ -4,7 +4,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { settingsMark } from '../../domain/instances/marks.ts';
 import type { LostInstance } from '../../client/session/session-types.ts';
 import type { InstanceInput } from '../../client/types.ts';
-import { exitReason } from '../../domain/instances/exit-reason.ts';
+import { exitReason, signalReason } from '../../domain/released-texts.ts';
 import { downReason } from './down-reason.ts';
 import type { Check } from './local-check.ts';
 import { addressOf, runCheck, targetOf } from './local-check.ts';
@@ -246,14 +246,14 @@ export class Supervisor {
       const waitedMs = this.#clock.monotonicMs() - startedMs;
       if (isOver()) return undefined;
       if (waitedMs >= startTimeoutMs) {
-        const message = `${this.#commandName} is not ready after ${formatDuration(startTimeoutMs)}: ${responses[0]}`;
+        const message = `${this.#commandName} is not ready after ${formatDuration(startTimeoutMs)}: ${responses[0]?.why}`;
         const hint = 'see its output; correct --endpoint or --check, or allow more time with --start-timeout';
         throw new CliError(exitCodes.timeout, message, hint, { reason: 'NOT_READY', field: 'start-timeout' });
       }
       if (!isReported && waitedMs >= runTimes.readyReportMs) {
         isReported = true;
         const state = this.#ready ? 'not called' : 'not registered';
-        this.#warn(`${state} yet, because ${this.#commandName} is not ready: ${responses[0]}`);
+        this.#warn(`${state} yet, because ${this.#commandName} is not ready: ${responses[0]?.why}`);
       }
       const untilReportMs = isReported ? Number.POSITIVE_INFINITY : runTimes.readyReportMs - waitedMs;
       await this.#pause(Math.min(this.#readyPauseMs(waitedMs), untilReportMs, startTimeoutMs - waitedMs));
@@ -275,7 +275,7 @@ export class Supervisor {
     const announced = instance.endpoints.find((endpoint) => endpoint.port === port);
     if (announced === undefined || announced.address === host) return;
     const check = { kind: 'tcp', host: announced.address, port } as const;
-    const why = await runCheck(check, checkTimeoutMs);
+    const why = (await runCheck(check, checkTimeoutMs))?.why;
     if (why === undefined || this.#isEnding) return;
     this.#warn(
       `${this.#name} is registered at ${targetOf(check)}, which accepts no connection from here (${why}), although ` +
@@ -314,14 +314,13 @@ export class Supervisor {
       if (this.#isEnding) return;
       if (this.#restarting !== undefined) continue;
       const wasDown = isDown();
-      const why = responses.includes(undefined) ? undefined : responses[0];
-      this.#failures = why === undefined ? 0 : this.#failures + 1;
+      const failure = responses.includes(undefined) ? undefined : responses[0];
+      this.#failures = failure === undefined ? 0 : this.#failures + 1;
       if (isDown() === wasDown) continue;
       if (wasDown) this.#notice('its check passes again: the instance is up');
-      else this.#warn(`its check fails (${why}): the instance is down`);
-      const reason = why && (why === this.#identity?.unready ? 'its relay is closed' : downReason(checks[0], why));
+      else this.#warn(`its check fails (${failure?.why}): the instance is down`);
       // Not awaited: the checks continue while the registry does not respond, and the last status is sent then.
-      this.#presence.setStatus(wasDown ? 'up' : 'down', reason).catch((error: Error) => this.#fail(error));
+      this.#presence.setStatus(wasDown ? 'up' : 'down', failure?.reason).catch((error: Error) => this.#fail(error));
     }
   }
 
@@ -337,8 +336,12 @@ export class Supervisor {
   }
 
   /** Runs a check that is cancelled when the run ends. It also fails while the relay does not listen. */
-  #check(check: Check, timeoutMs: number): Promise<string | undefined> {
-    return runCheck(check, timeoutMs, this.#ending.signal).then((why) => why ?? this.#identity?.unready);
+  /** `reason` is for all readers of the service. */
+  async #check(check: Check, timeoutMs: number): Promise<Readonly<Record<'reason' | 'why', string>> | undefined> {
+    const failure = await runCheck(check, timeoutMs, this.#ending.signal);
+    if (failure !== undefined) return { why: failure.why, reason: downReason(check, failure) };
+    const why = this.#identity?.unready;
+    return why === undefined ? undefined : { why, reason: 'its relay is closed' };
   }
 
   /** Leaves the registry before the signal, so that clients stop calling first. */
@@ -346,7 +349,7 @@ export class Supervisor {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#ending.abort();
-    const reason = `stopped by ${signal}`;
+    const reason = signalReason(signal);
     this.#drain(reason)
       .then(() => this.#leave(reason))
       .then(() => {

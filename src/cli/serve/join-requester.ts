@@ -15,7 +15,7 @@ export interface JoinRequesterOptions {
   /** Stay a learner. */
   readonly learner: boolean;
   /** Called with the reason for a delay, again only if the reason changes. */
-  readonly onTrouble: (text: string) => void;
+  readonly onTrouble: (text: string, reason: ClientError['reason']) => void;
   /** Overrides the client's default options. */
   readonly client?: Omit<ClientOptions, 'servers'> | undefined;
 }
@@ -61,9 +61,9 @@ export class JoinRequester {
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (!isTransient(error) || this.#ended.signal.aborted) throw rejection(error);
-        // Strip the attempt count, so that an unchanged reason is reported only once.
-        const trouble = failureSummary(error).replace(/ \(\d+ attempts in \d+ ms\)$/, '');
-        if (trouble !== said) onTrouble(trouble);
+        // The cause has no count of attempts, so an unchanged reason is reported only once.
+        const trouble = failureSummary(error.cause instanceof ClientError ? error.cause : error);
+        if (trouble !== said) onTrouble(trouble, error.reason);
         said = trouble;
         const pauseMs = backoffMs(failures, error.retryAfterMs, random);
         await sleep(pauseMs, undefined, { signal: this.#ended.signal }).catch(() => undefined);

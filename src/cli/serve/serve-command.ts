@@ -71,8 +71,8 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
   const contacts = servers.length === 0 ? others : servers;
   if (contacts.length === 0) return runMember(config, { version });
   const { output } = contextOf(command, io);
-  const onTrouble = (text: string): void =>
-    output.message(`not joined yet: ${text}${/no leader/.test(text) ? noLeader : ''}`);
+  const onTrouble = (text: string, reason: string): void =>
+    output.message(`not joined yet: ${text}${reason === 'NO_LEADER' ? noLeader : ''}`);
   const { tls } = config;
   const client = tls && { tls: { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } };
   const requester = new JoinRequester({ servers: contacts, learner, onTrouble, client });

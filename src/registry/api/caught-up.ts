@@ -1,4 +1,4 @@
-import { invalidField, RollcallError } from '../../domain/errors.ts';
+import { RollcallError, tooNewField } from '../../domain/errors.ts';
 import { type Feature, featureLevels, levelAllows } from '../../domain/feature-levels.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
@@ -28,7 +28,7 @@ export function needFeature(replica: Replica, field: string, feature: Feature, v
     const subject = value === undefined ? '' : `${value}, which `;
     const needed = `${subject}needs feature level ${featureLevels[feature]}, but the cluster is at ${featureLevel}`;
     const isOlder = replica.status().peers.some(({ levels }) => levels && !levelAllows(levels.max, feature));
-    if (isOlder) throw invalidField(field, `${needed}; upgrade all members, then it rises by itself`);
+    if (isOlder) throw tooNewField(field, `${needed}; upgrade all members, then it rises by itself`);
     // A new cluster begins at the first level.
     throw new RollcallError('NOT_SERVING', `${field}: ${needed}; it rises once all members are connected`, {
       retryAfterMs: apiLimits.overloadedRetryAfterMs,

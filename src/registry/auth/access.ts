@@ -19,6 +19,7 @@ import { everything, Grants, memberPrefix } from './grants.ts';
 import { anonymous, type Grantee, type Identity } from './identity.ts';
 import type { GuardedMethod, MethodName, Permission, Permissions } from './permissions.ts';
 import { certificateRejection } from './revoked-certificates.ts';
+import type { ErrorProblem } from '../../domain/released-texts.ts';
 
 /** A change that a caller has made. */
 export interface AccessChange {
@@ -158,7 +159,7 @@ export class Access {
     if (expiresMs === 0) return { actor, tokenHash };
     if (expiresMs > this.#options.wallMs()) return { actor, tokenHash, expiresMs };
     this.uses.note({ actor, tokenHash, expiresMs }, this.#options.wallMs);
-    throw unauthenticated(`the token ${name} expired at ${new Date(expiresMs).toISOString()}; renew it`);
+    throw unauthenticated(`the token ${name} expired at ${new Date(expiresMs).toISOString()}; renew it`, 'expired');
   }
 
   /**
@@ -332,7 +333,7 @@ export class Access {
     if (!isExpired && !this.#isRevoked(identity)) return undefined;
     const message = `the credential of ${actor} ${isExpired ? 'has expired' : 'was revoked'}; use another one`;
     // The client of a stream may have a newer credential already.
-    return uses === undefined ? unauthenticated(message) : changed(message);
+    return uses === undefined ? unauthenticated(message, isExpired ? 'expired' : undefined) : changed(message);
   }
 
   /** Takes precedence over a denial: this member may not have applied the permission or token yet. */
@@ -405,8 +406,12 @@ export class Access {
   }
 }
 
-export function unauthenticated(message: string): RollcallError {
-  return new RollcallError('UNAUTHENTICATED', message);
+export function unauthenticated(message: string, problem?: ErrorProblem): RollcallError {
+  return new RollcallError('UNAUTHENTICATED', message, problem && { facts: { problem } });
+}
+
+export function loginEnded(why: string): RollcallError {
+  return unauthenticated(`${why}; log in again`, 'login-ended');
 }
 
 function denied(message: string): RollcallError {

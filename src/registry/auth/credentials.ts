@@ -1,6 +1,6 @@
 import { RollcallError } from '../../domain/errors.ts';
 import { tokenPrefix } from '../../domain/security/token-text.ts';
-import { type Access, type EarlyCheck, unauthenticated } from './access.ts';
+import { type Access, type EarlyCheck, loginEnded, unauthenticated } from './access.ts';
 import { type CompanyLogin, loginTokenPrefix } from './company-login.ts';
 import type { ClientIdentities } from './connections.ts';
 import { anonymous, type Identity } from './identity.ts';
@@ -144,7 +144,7 @@ export class Credentials {
 }
 
 export function loggedOut(): RollcallError {
-  return unauthenticated('this login has ended with a logout; log in again');
+  return loginEnded('this login has ended with a logout');
 }
 
 /** Extracts the token from an `authorization` header. */

@@ -140,7 +140,7 @@ export class JwtVerifier {
     const issuer = this.#issuers.get(String(claims.iss));
     if (issuer === undefined) throw rejected('is from an issuer that is not configured');
     // jose would apply the clock tolerance to expiry too.
-    if (Number(claims.exp) * 1_000 <= this.#clock.wallMs()) throw rejected('has expired');
+    if (Number(claims.exp) * 1_000 <= this.#clock.wallMs()) throw expired();
     return issuer;
   }
 
@@ -171,7 +171,8 @@ export class JwtVerifier {
     } catch (error) {
       if (error instanceof this.#jose.errors.JWKSNoMatchingKey) return undefined;
       if (error instanceof RollcallError) throw error;
-      const problem = rejected(this.#problemOf(error, issuer));
+      const problem =
+        error instanceof this.#jose.errors.JWTExpired ? expired() : rejected(this.#problemOf(error, issuer));
       if (error instanceof this.#jose.errors.JWSSignatureVerificationFailed) return problem;
       throw problem;
     } finally {
@@ -184,7 +185,6 @@ export class JwtVerifier {
   /** Uses our own messages: jose's errors contain the claims and must not leak. */
   #problemOf(error: unknown, { audience, algorithms }: JwtIssuer): string {
     const { errors } = this.#jose;
-    if (error instanceof errors.JWTExpired) return 'has expired';
     if (error instanceof errors.JWTClaimValidationFailed) {
       if (error.reason === 'missing') return `has no claim "${error.claim}"`;
       if (error.claim === 'aud') return `is not for the audience "${audience}"`;
@@ -196,6 +196,10 @@ export class JwtVerifier {
     // A JOSEError concerns the token; any other error means that the key is too short or corrupt.
     return error instanceof errors.JOSEError ? 'is malformed' : 'cannot be verified with the key of its issuer';
   }
+}
+
+function expired(): RollcallError {
+  return new RollcallError('UNAUTHENTICATED', 'the token has expired', { facts: { problem: 'expired' } });
 }
 
 function rejected(problem: string): RollcallError {

@@ -1,6 +1,6 @@
 import { isCallable, metaOf, socketsOf, specOf, statusOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName, SessionChange } from '../../core/state-machine/types.ts';
-import { isCrash } from '../../domain/instances/exit-reason.ts';
+import { isCrash } from '../../domain/released-texts.ts';
 import { stateOf } from './health-tally.ts';
 
 /** How a callable instance stops working without a plan. */

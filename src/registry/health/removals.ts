@@ -1,4 +1,4 @@
-import { failedCheckReason } from '../../domain/instances/exit-reason.ts';
+import { failedCheckReason } from '../../domain/released-texts.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { rollcall } from '../../gen/rollcall.js';

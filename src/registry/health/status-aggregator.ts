@@ -13,6 +13,7 @@ import { type CheckResult, resultCommands, type ResultSources } from './result-c
 import { awaitsTtlReport, reportedFailure, TtlReports } from './ttl-reports.ts';
 import type { HealthReport } from './types.ts';
 import { StatusWriter } from './status-writer.ts';
+import { checksReason } from '../../domain/released-texts.ts';
 
 export interface StatusAggregatorOptions extends LeaderTaskContext, ResultSources {
   readonly random: Random;
@@ -76,7 +77,7 @@ export class StatusAggregator implements LeaderTask {
     const open = new Set<string>();
     const { instances, propose, random, tickMs } = this.#options;
     const commit = (results: readonly CheckResult[]): Promise<unknown> =>
-      Promise.all(resultCommands(this.#options, results, term).map((body) => propose(body, 'health checks')));
+      Promise.all(resultCommands(this.#options, results, term).map((body) => propose(body, checksReason)));
     const leadership = {
       sinceTick: this.#nowTick,
       members: new CheckingMembers({

@@ -3,7 +3,7 @@ import { groupBy } from '../../base/group-by.ts';
 import { counted, listText } from '../../base/text/quantities.ts';
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { severities } from '../../domain/problems/kind-description.ts';
-import { descriptionOf } from '../../domain/problems/kinds.ts';
+import { descriptionOf, type ProblemKind } from '../../domain/problems/kinds.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
 import { unmatchedTitle } from './call-texts.ts';
@@ -27,6 +27,31 @@ const verbs: Readonly<Record<string, readonly [string, string]>> = {
   'instances-slow': ['is slow', 'are slow'],
   'instances-busy': ['gets far more calls than its peers', 'get far more calls than their peers'],
 };
+/** Each member has its own problem of these kinds, whose title names it. */
+const ofOneMember: ReadonlySet<string> = new Set([
+  'audit-fails',
+  'backup-failed',
+  'backup-overdue',
+  'behind',
+  'certificate-expires',
+  'certificate-unusable',
+  'clock-skew',
+  'disk-corrupt',
+  'disk-nearly-full',
+  'fenced',
+  'issuer-unusable',
+  'member-restarts',
+  'member-stalls',
+  'membership-unfinished',
+  'memory-limited',
+  'memory-nearly-full',
+  'no-leader',
+  'not-joined',
+  'not-ready',
+  'peer-unreachable',
+  'silent',
+  'writes-limited',
+] satisfies ProblemKind[]);
 const namedMax = 10;
 /** Fewer outages keep their own problems, which say more. */
 const emptiedServicesMin = 4;
@@ -298,7 +323,7 @@ function signOfLife(of: Finding): string {
 function plainProblem(group: Group, dependencies: readonly Finding[]): Problem {
   const [{ evidence, kind, member, name, target, title, version }] = group;
   const members = distinct(group, 'member');
-  const namesMember = title.startsWith(`member ${member} `);
+  const namesMember = ofOneMember.has(kind);
   const where = members.length === 0 || namesMember ? '' : `reported by ${members.join(', ')}`;
   const chain = dependencies.map((each) => shortName(each.target)).join(' -> ');
   const behind = dependencies[0] && `${isSlow(dependencies[0]) ? 'slow' : 'failing'} dependency: ${chain}`;

@@ -4,7 +4,7 @@ import type { Replica } from '../../core/replica/types.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { isOffered, metaOf, socketsOf, specOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
-import { isCrash, isFromRun } from '../../domain/instances/exit-reason.ts';
+import { isCrash, isFromRun } from '../../domain/released-texts.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import { stateOf } from '../health/health-tally.ts';

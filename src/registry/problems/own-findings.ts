@@ -30,15 +30,14 @@ export function* statusFindings(
     yield finding('not-ready', { title: `${who} is not ready`, evidence: `it waits for ${waitingFor}` });
   if (phase !== 'serving') return;
   const { expiresMs = 0, validFromMs } = certificate ?? {};
-  for (const [kind, text] of resourceProblems(
+  for (const [kind, title, evidence = ''] of resourceProblems(
     { certificateExpiresMs: expiresMs, certificateValidFromMs: validFromMs, ...status },
     nowMs,
   )) {
-    const [title, ...evidence] = text.split(': ');
     const hasExpired = kind === 'certificate-expires' && expiresMs <= nowMs;
     yield finding(kind, {
       title: `${who} ${title}`,
-      evidence: evidence.join(': '),
+      evidence,
       ...(hasExpired && { severity: 'critical' }),
     });
   }

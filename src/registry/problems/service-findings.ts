@@ -16,7 +16,7 @@ import { drainsOf, drainTableName, isPlaceDrainedFor } from '../../core/state-ma
 import { countMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
 import { failOpenOf, policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { checkFailures, failureText } from '../../domain/instances/check-failures.ts';
-import { failedCheckReason } from '../../domain/instances/exit-reason.ts';
+import { failedCheckReason } from '../../domain/released-texts.ts';
 import { type Mark, settingsMark, standbyMark } from '../../domain/instances/marks.ts';
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { nodeFailureOf } from '../../domain/instances/registration-source.ts';

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Login } from '../../gen/responses.ts';
-import { unauthenticated } from '../../registry/auth/access.ts';
+import { loginEnded, unauthenticated } from '../../registry/auth/access.ts';
 import {
   type CompanyLogin,
   type IsNamed,
@@ -84,7 +84,7 @@ export class OidcLogin implements CompanyLogin {
     const pending = valid(await this.#seals.open('pending', sealed), 'the attempt to log in').content;
     const parameters = new URLSearchParams(query);
     if (parameters.get('state') !== pending.state) {
-      throw unauthenticated("the provider's response belongs to another login: its state differs; log in again");
+      throw loginEnded("the provider's response belongs to another login: its state differs");
     }
     const person = await this.#callFor(address, () => this.#provider.finish(pending, parameters));
     const { claims, idToken, refreshToken, subject } = person;
@@ -118,7 +118,7 @@ export class OidcLogin implements CompanyLogin {
   async #renew(renewal: string, isNamed: IsNamed): Promise<Renewed> {
     const session = valid(await this.#seals.open('renewal', renewal), 'the login').content;
     const { hasGroupsInIdToken, refreshToken, subject } = session;
-    if (refreshToken === '') throw unauthenticated('the provider does not renew this login; log in again');
+    if (refreshToken === '') throw loginEnded('the provider does not renew this login');
     let next = session;
     const onReplaced = (replacement: string): void => void (next = { ...session, refreshToken: replacement });
     let person: Person;
@@ -130,10 +130,10 @@ export class OidcLogin implements CompanyLogin {
       const login = { ...none, renewal: await this.#seals.seal('renewal', next, next.endsMs) };
       return { login, problem: error.message };
     }
-    if (person.subject !== subject) throw unauthenticated('the provider has named another person; log in again');
+    if (person.subject !== subject) throw loginEnded('the provider has named another person');
     const hasGroups = claimAt(person.claims, this.#options.config.groupsClaim) !== undefined;
     if (hasGroupsInIdToken && person.idToken === undefined && !hasGroups) {
-      throw unauthenticated('the provider does not confirm your groups when it renews a login; log in again');
+      throw loginEnded('the provider does not confirm your groups when it renews a login');
     }
     return { login: await this.#login(next, person, isNamed, []), problem: '' };
   }
@@ -145,7 +145,8 @@ export class OidcLogin implements CompanyLogin {
     const nowMs = this.#nowMs;
     const renewByMs = Math.min(nowMs + loginLimits.tokenMsMax, expiryOf(person));
     const expiresMs = refreshToken === '' ? endsMs : Math.min(endsMs, renewByMs);
-    if (expiresMs <= nowMs) throw unauthenticated("the login has expired; log in again, or check the provider's clock");
+    if (expiresMs <= nowMs)
+      throw unauthenticated("the login has expired; log in again, or check the provider's clock", 'login-ended');
     return {
       token: loginTokenPrefix + (await this.#seals.seal('token', { id, actor, groups }, expiresMs)),
       validMs: expiresMs - nowMs,
@@ -200,7 +201,7 @@ function expiryOf({ idToken }: Person): number {
 
 function valid<Content>(opened: Opened<Content>, what: string): Sealed<Content> {
   if (typeof opened !== 'string') return opened;
-  if (opened === 'expired') throw unauthenticated(`${what} has expired; log in again`);
+  if (opened === 'expired') throw loginEnded(`${what} has expired`);
   const cause = 'it is of another cluster, or auth.oidc has changed or differs between the members';
-  throw unauthenticated(`${what} is not valid here: ${cause}; log in again`);
+  throw loginEnded(`${what} is not valid here: ${cause}`);
 }

@@ -1,6 +1,6 @@
 import * as oidc from 'openid-client';
 import { RollcallError } from '../../domain/errors.ts';
-import { unauthenticated } from '../../registry/auth/access.ts';
+import { loginEnded, unauthenticated } from '../../registry/auth/access.ts';
 
 const quotedMax = 300;
 
@@ -27,7 +27,7 @@ export function errorOfProvider(error: unknown, issuer: string): RollcallError {
   }
   if (error instanceof oidc.ResponseBodyError) {
     const isFinal = error.status !== 429 && !['server_error', 'temporarily_unavailable'].includes(error.error);
-    if (isFinal) return unauthenticated(`the provider has refused the login: ${quoted(error)}; log in again`);
+    if (isFinal) return loginEnded(`the provider has refused the login: ${quoted(error)}`);
     return unavailable(issuer, `has failed: ${quoted(error)}`);
   }
   return unavailable(issuer, `cannot be used: ${causeOf(error)}`);

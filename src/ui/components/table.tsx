@@ -134,8 +134,10 @@ function figureColumn(
   };
 }
 
+export const latencyColumn: Column<Measured> = figureColumn('Latency', 'meanMs', latencyText, latencyTone);
+
 export const figureColumns: readonly Column<Measured>[] = [
   figureColumn('Calls', 'perSecond', rateText),
   figureColumn('Errors', 'errorRatio', percentText, errorTone),
-  figureColumn('Latency', 'meanMs', latencyText, latencyTone),
+  latencyColumn,
 ];

@@ -10,6 +10,7 @@ import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
 import type { FallbackReport } from '../../client/traffic/remote-types.ts';
 import type { CheckFailure, Drain, DrainScope } from '../../client/traffic/traffic-types.ts';
+import { checksReason } from '../../domain/released-texts.ts';
 
 export interface Names {
   readonly namespace: string;
@@ -250,7 +251,7 @@ function failureOf(word: string): string {
 /** Describes a change, such as `lease expired`. */
 export function changeText({ cause, instance, kind, reason: given = '' }: ChangeJson): string {
   // The members' own reason only repeats the change.
-  const reason = given === 'health checks' ? '' : given;
+  const reason = given === checksReason ? '' : given;
   const what = wordOf(kind, 'CHANGE_KIND_');
   if (what === 'removed') return textOf(wordOf(cause, 'REMOVAL_CAUSE_').replace('_', ' ') || what, reason);
   const { condition = {}, spec = {} } = instance ?? {};

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { Server } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
+import { downReason } from '../../../src/cli/run/down-reason.ts';
 import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
 import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
@@ -11,7 +12,8 @@ import { serveGrpc } from '../../kit/fixtures/serve-grpc.ts';
 import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 
-const check = (text: string, timeoutMs = 60_000): Promise<string | undefined> => runCheck(parseCheck(text), timeoutMs);
+const check = (text: string, timeoutMs = 60_000): Promise<string | undefined> =>
+  runCheck(parseCheck(text), timeoutMs).then((failure) => failure?.why);
 
 describe('checks', () => {
   it.each([
@@ -80,9 +82,25 @@ describe('checks', () => {
   });
 });
 
+it.each([
+  ['503', 'its http check fails: status 503'],
+  ['hang', 'its http check fails: timeout'],
+  ['reset', 'its http check fails: ECONNRESET'],
+])('publishes the failure of /%s without the URL', async (path, reason) => {
+  const port = await serveHttp((request, response) => {
+    if (path === 'reset') request.socket.resetAndDestroy();
+    else if (path === '503') response.writeHead(503).end();
+  });
+  const own = parseCheck(`http://user:secret@127.0.0.1:${port}/${path}`);
+  const failure = await runCheck(own, path === 'hang' ? 100 : 60_000);
+  expect(failure && downReason(own, failure)).toBe(reason);
+});
+
 describe('a script check', () => {
   const script = (text: string, timeoutMs = 30_000, signal?: AbortSignal): Promise<string | undefined> =>
-    runCheck({ kind: 'script', text, environment: { ...process.env, WORD: 'word' } }, timeoutMs, signal);
+    runCheck({ kind: 'script', text, environment: { ...process.env, WORD: 'word' } }, timeoutMs, signal).then(
+      (failure) => failure?.why,
+    );
 
   it('passes if it exits with 0, even if it leaves a process behind', async () => {
     expect(await script('test "$WORD" = word')).toBeUndefined();

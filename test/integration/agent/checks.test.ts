@@ -64,7 +64,9 @@ it.each([
   );
   const HTTP = `http://127.0.0.1:${await listen(server)}`;
   expect(await statusOf({ HTTP })).toBe(passes ? 'passing' : 'critical');
-  expect(await runCheck(parseCheck(HTTP), 60_000)).toBe(passes ? undefined : `${HTTP} answers 101`);
+  expect(await runCheck(parseCheck(HTTP), 60_000)).toEqual(
+    passes ? undefined : { why: `${HTTP} answers 101`, cause: 'status 101' },
+  );
 });
 
 it('runs gRPC and H2PING checks', async () => {

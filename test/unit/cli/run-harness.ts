@@ -81,7 +81,9 @@ export class RunHarness {
     vi.spyOn(localCheck, 'runCheck').mockImplementation(async (check) => {
       this.checkTimes.push(this.nowMs);
       const port = check.kind === 'script' ? undefined : localCheck.addressOf(check).port;
-      return this.children.some((each) => each.running && each.healthy && each.port === port) ? undefined : 'refused';
+      return this.children.some((each) => each.running && each.healthy && each.port === port)
+        ? undefined
+        : { why: 'refused' };
     });
     vi.spyOn(LockGuard.prototype, 'allow').mockImplementation((ms) => {
       this.guardDeadlineMs = Math.max(this.guardDeadlineMs, this.nowMs + ms);

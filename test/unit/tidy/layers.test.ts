@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { layerViolations, isSimulated, readLayers } from './layers.ts';
+import { importCycles, layerViolations, isSimulated, readLayers } from './layers.ts';
 import { readText } from '../../kit/project/project.ts';
 import { sourceFile } from '../../kit/project/source-text.ts';
 
@@ -21,6 +21,13 @@ describe('readLayers', () => {
     expect(() => readLayers('# Nothing')).toThrow(/no table/);
     expect(() => readLayers('| layer | folder | may import |\n|---|---|---|\n| x | `a` | |\n')).toThrow(/layer of a/);
   });
+});
+
+it('finds a cycle of imports, but not two paths to one file', () => {
+  const file = (name: string, ...imported: string[]) =>
+    sourceFile(`src/${name}.ts`, imported.map((each) => `import type { X } from './${each}.ts';`).join('\n'));
+  expect(importCycles([file('a', 'b', 'c'), file('b', 'c'), file('c')])).toEqual([]);
+  expect(importCycles([file('a', 'b'), file('b', 'c'), file('c', 'b')])).toEqual(['src/b.ts -> src/c.ts -> src/b.ts']);
 });
 
 describe('layerViolations', () => {

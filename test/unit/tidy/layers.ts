@@ -66,6 +66,18 @@ export function layerViolations(files: readonly SourceFile[], layers: Layers): s
   });
 }
 
+/** Reports each import that closes a cycle of files, also one of types alone. */
+export function importCycles(files: readonly SourceFile[]): string[] {
+  const imports = new Map(files.map((file) => [file.path, importsOf(file).flatMap(({ target }) => target ?? [])]));
+  const visit = (path: string, importers: readonly string[]): string[] => {
+    if (importers.includes(path)) return [[...importers.slice(importers.indexOf(path)), path].join(' -> ')];
+    const targets = imports.get(path) ?? [];
+    imports.delete(path);
+    return targets.flatMap((target) => visit(target, [...importers, path]));
+  };
+  return files.flatMap(({ path }) => visit(path, []));
+}
+
 /** `core/raft` for src/core/raft/raft-core.ts; undefined outside the root. */
 function folderIn(root: Root, path: string): string | undefined {
   if (root === 'src') return sourceFolder(path);

@@ -4,9 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { bannedCalls } from './banned-calls.ts';
 import { dependencyFaults } from './dependencies.ts';
-import { layerViolations, readLayers } from './layers.ts';
+import { importCycles, layerViolations, readLayers } from './layers.ts';
 import { readSources, readText, repositoryPaths } from '../../kit/project/project.ts';
 import { sourceFile } from '../../kit/project/source-text.ts';
+import { sentenceSearches } from './sentences.ts';
 import { bannedWordsIn, lockfileHosts } from './words.ts';
 
 const manifest = z.object({
@@ -16,6 +17,8 @@ const manifest = z.object({
 
 describe('the repository is tidy', () => {
   const sources = readSources();
+  const views = repositoryPaths().filter((path) => path.endsWith('.tsx'));
+  const all = [...sources, ...views.map((path) => sourceFile(path, readText(path)))];
   const architecture = readText('docs/ARCHITECTURE.md');
   const reasons = readText('docs/architecture/dependencies.md');
   const layers = readLayers(architecture);
@@ -25,8 +28,16 @@ describe('the repository is tidy', () => {
   });
 
   it('imports lower layers only', () => {
-    expect(layerViolations(sources, layers)).toEqual([]);
+    expect(layerViolations(all, layers)).toEqual([]);
     expect(layerViolations(sources, readLayers(architecture, 'test/kit'))).toEqual([]);
+  });
+
+  it('has no cycle of imports in src', () => {
+    expect(importCycles(all.filter(({ path }) => path.startsWith('src/')))).toEqual([]);
+  });
+
+  it('decides nothing by its own sentences', () => {
+    expect(sentenceSearches(all)).toEqual([]);
   });
 
   it('uses the clock, randomness, process and console only in designated modules', () => {
@@ -41,8 +52,6 @@ describe('the repository is tidy', () => {
   });
 
   it('pins, uses and explains each dependency', () => {
-    const views = repositoryPaths().filter((path) => path.endsWith('.tsx'));
-    const all = [...sources, ...views.map((path) => sourceFile(path, readText(path)))];
     expect(dependencyFaults(all, manifest.parse(JSON.parse(readText('package.json'))), reasons)).toEqual([]);
   });
 });

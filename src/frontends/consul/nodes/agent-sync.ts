@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Replica } from '../../../core/replica/types.ts';
 import { accessTableName, rolesIn } from '../../../core/state-machine/tables/access-table.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
-import { failedCheckReason } from '../../../domain/instances/exit-reason.ts';
+import { failedCheckReason } from '../../../domain/released-texts.ts';
 import { nodeService } from '../../../domain/instances/placed-id.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';

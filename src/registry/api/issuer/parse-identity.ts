@@ -2,7 +2,7 @@ import { createPublicKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { pemParts } from '../../../base/text/pem.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { invalidField } from '../../../domain/errors.ts';
+import { invalidField, tooNewField } from '../../../domain/errors.ts';
 import {
   checkBytesMax,
   checkedNamespace,
@@ -78,7 +78,7 @@ export function parseSetTrust(bytes: Uint8Array): SetTrustRequest {
   checkReason('reason', reason);
   if (trust === undefined || trust.values.roots.length === 0)
     throw invalidField('trust.roots', 'needs at least one root');
-  if (trust.unknownFields > 0) throw invalidField('trust', 'has fields that this member does not know');
+  if (trust.unknownFields > 0) throw tooNewField('trust');
   const roots = trust.values.roots.map((root, i) => checkedRoot(`trust.roots[${i}]`, root));
   if (new Set(roots).size < roots.length) throw invalidField('trust.roots', 'has a root twice; name it once');
   const domain = trust.values.domain || defaultTrustDomain;
@@ -138,7 +138,7 @@ function nameIn({ namespace, service }: ServiceName, prefix: string = ''): Servi
 
 function ruleOf(field: string, { unknownFields, values }: NonNullable<Synced['kept_rule']>): GivenRule {
   // Ignoring unknown fields could admit callers that the rule rejects.
-  if (unknownFields > 0) throw invalidField(field, 'has fields that this member does not know');
+  if (unknownFields > 0) throw tooNewField(field);
   const { callers, cluster_id: clusterId, identity } = values;
   const mode = callerModes[values.mode - 1];
   if (mode === undefined) throw invalidField(`${field}.mode`, `must be one of ${callerModes.join(', ')}`);

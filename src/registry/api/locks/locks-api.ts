@@ -270,7 +270,10 @@ export class LocksApi {
       if (waitMs <= 0) {
         const why = 'its holder in the former cluster may not know yet that it is lost';
         const message = `${name} cannot be granted yet, since the cluster was restored a moment ago, and ${why}`;
-        throw new RollcallError('LOCKED', `${message}; try again in a minute`, { field: 'name' });
+        throw new RollcallError('LOCKED', `${message}; try again in a minute`, {
+          field: 'name',
+          facts: { problem: 'restored' },
+        });
       }
       await untilCalled<void>((listener) => {
         const timer = clock.setTimer(waitMs, () => listener());

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { invalidField } from '../../../domain/errors.ts';
+import { invalidField, tooNewField } from '../../../domain/errors.ts';
 import { pemParts } from '../../../base/text/pem.ts';
 import {
   allServices,
@@ -96,7 +96,7 @@ function policyIn({ fail_open: failOpen, fallback, route, tls, warm_up: warmUp, 
   checkOneOf('policy', kinds);
   for (const [kind, given] of Object.entries(kinds)) {
     // Ignoring unknown fields would change the meaning of the policy.
-    if ((given?.unknownFields ?? 0) > 0) throw invalidField(kind, 'has fields that this member does not know');
+    if ((given?.unknownFields ?? 0) > 0) throw tooNewField(kind);
   }
   if (failOpen !== undefined) return { kind: 'fail-open', mode: failOpen.values.mode };
   if (zones !== undefined) return { kind: 'zones', mode: zones.values.mode };
@@ -144,7 +144,7 @@ function guardOf(
   { shares }: RoutePolicy,
 ): GuardRequest {
   const { reporters, steps, version } = values;
-  if (unknownFields > 0) throw invalidField('route.guard', 'has fields that this member does not know');
+  if (unknownFields > 0) throw tooNewField('route.guard');
   if (values.state || values.former.length || values.start_time_ms || values.evidence)
     throw invalidField(
       'route.guard',

@@ -1,4 +1,4 @@
-import { invalidField } from '../../../domain/errors.ts';
+import { invalidField, tooNewField } from '../../../domain/errors.ts';
 import { everyService, hostBytesMax, isEveryService, isPlace } from '../../../domain/instances/host.ts';
 import type { HealthReport } from '../../health/types.ts';
 import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
@@ -140,7 +140,7 @@ function selectorOf(selector: Decoded<typeof tables.DrainRequest>['values']['sel
     host: host || undefined,
   };
   // A selector that this version does not know would drain nothing, or too much.
-  if (selector.unknownFields > 0) throw invalidField('selector', 'has fields that this member does not know');
+  if (selector.unknownFields > 0) throw tooNewField('selector');
   checkOneOf('selector', given);
   if (all) return { kind: 'all', value: '' };
   if (id !== '') {

@@ -6,7 +6,7 @@ import { WindowChoice } from '../../components/filters.tsx';
 import { Card } from '../../components/page.tsx';
 import { reasonColumns, recentColumns } from '../../components/recent-columns.tsx';
 import { GapsNote } from '../../components/status.tsx';
-import { type Column, figureColumns, Table } from '../../components/table.tsx';
+import { type Column, figureColumns, latencyColumn, Table } from '../../components/table.tsx';
 import { type Figures, figuresOf, type StatsJson } from '../../data/calls.ts';
 import type { Live } from '../../data/hooks.ts';
 import { percentText } from '../../data/text.ts';
@@ -123,7 +123,7 @@ function columnsOf(versions: readonly string[], total: Figures | undefined, isRo
       isNumber: true,
       cell: ({ figures }) => figures && total && percentText(figures.perSecond / total.perSecond),
     },
-    ...figureColumns.map((each) => (each.title === 'Latency' ? { ...each, title: 'Mean', isOptional: true } : each)),
+    ...figureColumns.map((each) => (each === latencyColumn ? { ...each, title: 'Mean', isOptional: true } : each)),
     // Percentiles do not follow the chosen time range.
     { ...median, title: 'Median (1m)' },
     { ...p99, title: 'p99 (1m)' },
