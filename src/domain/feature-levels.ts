@@ -126,6 +126,8 @@ export const featureLevels = {
   'run-records': 11,
   /** A guard records the versions and calls of its service at its start. */
   'guard-baseline': 11,
+  /** A gradual release of a secret key is secret, unless its writer says otherwise. */
+  'secret-releases': 11,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -33,7 +33,7 @@ export async function putPreserving(
       namespace,
       checkSchema: schema,
       flags: flags ?? keptFlagsOf(present),
-      secret: secret ?? present?.secret ?? false,
+      secret: secret ?? (present?.secret || undefined),
       reason,
       ...(ifVersion === undefined ? seen(present) : { ifVersion }),
     };

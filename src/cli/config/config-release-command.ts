@@ -139,18 +139,14 @@ export async function startRelease(
   const grown = value === undefined ? next : undefined;
   const options = {
     flags: share,
-    secret: secret ?? (isSecretRelease(present, next) || (grown === undefined && present?.secret === true)),
+    // Members below feature level 11 do not know that the release of a secret is one.
+    secret: secret ?? (isSecretRelease(present, next) || (grown === undefined && present?.secret) || undefined),
     schema: schema && grown === undefined,
     // When only the share changes, the value must be unchanged since the read, and keeps its reason.
     ifVersion: grown?.version,
     reason: reason ?? grown?.reason,
   };
-  const written = await putPreserving(client, namespace, nextKeyOf(key), after, options);
-  if (options.secret || secret === false || present?.secret === true) return written;
-  // If the key has become secret since the read, this release would pass for one with `--no-secret`.
-  if ((await client.config.get(key, { namespace })).entry?.secret !== true) return written;
-  const hidden = { ...options, secret: true, schema: false, ifVersion: written.version };
-  return putPreserving(client, namespace, nextKeyOf(key), after, hidden);
+  return putPreserving(client, namespace, nextKeyOf(key), after, options);
 }
 
 async function promoted(

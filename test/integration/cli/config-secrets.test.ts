@@ -86,6 +86,16 @@ it('hides a release whose key became secret between the read and the write', asy
 const config = (stdin: string, ...words: string[]): Promise<CliResult> =>
   cliWith(stdin, 'config', ...words, '--server', registry.address);
 
+it('keeps the release of a secret key secret, whoever writes it', async () => {
+  for (const key of ['a', 'b']) await client.config.put(key, 'old', { secret: true });
+  await client.config.put('a/.next', 'new', { flags: 5 });
+  await config('', 'set', 'b/.next', 'new');
+  for (const key of ['a', 'b']) {
+    await config('', 'promote', key);
+    expect((await client.config.get(key)).entry).toMatchObject({ text: 'new', secret: true });
+  }
+});
+
 it('keeps a secret if standard input is empty, and warns of any other empty secret', async () => {
   await client.config.put('pw', 'old', { secret: true });
   for (const line of ['set pw - --secret', 'set pw --file -', 'release pw - --share 10']) {

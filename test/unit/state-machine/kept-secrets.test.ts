@@ -16,8 +16,10 @@ const exact = { ...put('c', 'keep'), kind: 'put-exact' } as const;
 const rollback = { kind: 'restore', key: 'k', version: 1 } as const;
 const deletion = { kind: 'delete', key: 'k' } as const;
 
-function commandOf(operation: ConfigOperation): Uint8Array {
-  return new Uint8Array(encodeConfigCommand({ namespace: 'default', compare: [], then: [operation], otherwise: [] }));
+function commandOf(change: ConfigOperation | ConfigOperation[]): Uint8Array {
+  return new Uint8Array(
+    encodeConfigCommand({ namespace: 'default', compare: [], then: [change].flat(), otherwise: [] }),
+  );
 }
 
 it.each<[string, number, readonly ConfigOperation[], boolean]>([
@@ -40,4 +42,24 @@ it.each<[string, number, readonly ConfigOperation[], boolean]>([
 it('is encoded as in the golden file', () => {
   const commands = new Map([put('c', 'keep'), exact].map((each) => [each.kind, commandOf(each)]));
   expect(golden('kept-secrets-v10.hex', commands)).toEqual(commands);
+});
+
+const next = (value: string, isSecret: Secrecy, flags = 5) => ({ ...put(value, isSecret), key: 'k/.next', flags });
+
+it.each<[string, readonly (ConfigOperation | ConfigOperation[])[], boolean, number?]>([
+  ['of a secret key', [put('a', true), next('b', 'keep')], true],
+  ['of a plain key', [put('a', false), next('b', 'keep')], false],
+  ['that is plain on purpose', [put('a', true), next('b', false)], false],
+  ['that is plain on purpose, with a new share', [put('a', true), next('b', false), next('b', 'keep', 50)], false],
+  ['that is plain on purpose, with a new value', [put('a', true), next('b', false), next('c', 'keep')], true],
+  ['from before the secret, with a new share', [next('b', 'keep'), put('a', true), next('b', 'keep', 50)], true],
+  ['before its secret key in one change', [[next('b', 'keep'), put('a', true)]], true],
+  ['whose key becomes plain in the same change', [put('a', true), [next('b', 'keep'), put('a', false)]], false],
+  ['that is rolled back', [next('b', false), next('c', false), put('a', true), { ...rollback, key: 'k/.next' }], true],
+  ['below the level', [put('a', true), next('b', 'keep')], false, level],
+])('a release %s', (_name, changes, isSecret, atLevel = featureLevels['secret-releases']) => {
+  const driver = new Driver();
+  driver.raiseLevel(atLevel);
+  for (const change of changes) driver.apply({ kind: 'change-table', table: 'config', command: commandOf(change) });
+  expect(configKeyIn(driver.state.table('config'), 'default', 'k/.next')).toMatchObject({ isSecret });
 });

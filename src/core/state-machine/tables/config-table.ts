@@ -19,6 +19,7 @@ import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
 import { isNamespace } from '../names.ts';
 import { numberedId, numberIn } from './numbered-ids.ts';
 import { recordsWith, type TableReader, type TableRecord, type TableTurn } from './table.ts';
+import { releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 
 /** Part of the format: a member halts at a command beyond these limits. */
 export const configTableLimits = {
@@ -219,7 +220,10 @@ export function changeKeys(turn: TableTurn, command: ConfigCommand): ConfigResul
     return (configKeyIn(turn, within, name)?.version ?? 0) === version;
   });
   const made = succeeded ? then : otherwise;
-  return { succeeded, outcomes: made.map((operation) => operate(turn, within, operation)) };
+  return {
+    succeeded,
+    outcomes: made.map((operation) => operate(turn, within, withSecrecyOfKey(turn, within, operation, made))),
+  };
 }
 
 export function encodeConfigCommand(command: ConfigCommand): Uint8Array {
@@ -281,6 +285,29 @@ export function withLeaseOfHold(value: Uint8Array, leaseIdOf: (former: number) =
 /** Decodes the value of a table record or change. */
 export function configVersionOf(value: Uint8Array): ConfigVersion {
   return decodeStrictly('version of a key', value, (reader) => versionShape.read(reader));
+}
+
+/**
+ * A promotion gives a key the secrecy of its release. So the release of a secret key is secret, unless its writer says
+ * that it is plain. A new share for such a value keeps it plain.
+ */
+function withSecrecyOfKey(
+  turn: TableTurn,
+  within: string,
+  operation: ConfigOperation,
+  all: readonly ConfigOperation[],
+): ConfigOperation {
+  if (!('isSecret' in operation) || operation.isSecret !== 'keep') return operation;
+  const name = releasedKeyOf(operation.key);
+  if (name === undefined || !turn.allows('secret-releases')) return operation;
+  const [present, next] = [configKeyIn(turn, within, name), configKeyIn(turn, within, operation.key)];
+  const written = all.findLast((each) => each.key === name && 'isSecret' in each && each.isSecret !== 'keep');
+  const staysPlain =
+    next !== undefined &&
+    next.modifyRevision > (present?.modifyRevision ?? 0) &&
+    Buffer.compare(next.value, operation.value) === 0;
+  const isSecret = written && 'isSecret' in written ? written.isSecret : present?.isSecret === true && !staysPlain;
+  return isSecret ? { ...operation, isSecret } : operation;
 }
 
 function operate(turn: TableTurn, within: string, operation: ConfigOperation): KeyOutcome {
@@ -402,7 +429,9 @@ function contentOf(
     .filter((each) => !each.isDeleted);
   const found = version === 0 ? versions.at(-1) : versions.find((each) => each.version === version);
   const staysSecret = turn.allows('kept-secrets') && (before ?? versions.at(-1))?.isSecret === true;
-  return found && { ...found, hold: hold ?? found.hold, isSecret: found.isSecret || staysSecret };
+  const name = turn.allows('secret-releases') ? releasedKeyOf(operation.key) : undefined;
+  const isOfSecret = name !== undefined && configKeyIn(turn, within, name)?.isSecret === true;
+  return found && { ...found, hold: hold ?? found.hold, isSecret: found.isSecret || staysSecret || isOfSecret };
 }
 
 export function isEqual(before: KeyContent, { flags, hold, isDeleted, isSecret, value }: KeyContent): boolean {
