@@ -30,7 +30,7 @@ export function addConfigFiles(config: Command, io: CliIo): void {
         'export` and `etcdctl get --prefix -w json` write; - is standard input. Values are taken as they are ' +
         'written: 1.10 stays 1.10. Up to 128 changes of 1 MiB are applied atomically. Keys that the file ' +
         'does not contain are kept. The format spring is YAML as Spring Boot reads it: the document of a profile ' +
-        'goes to a prefix of its own, such as config/orders,dev/.',
+        'goes to a prefix of its own, such as config/orders,dev/, and a list replaces the stored one as a whole.',
     )
     .option('--prefix <text>', 'prepend this to each key')
     .addOption(

@@ -14,6 +14,8 @@ import type { ImportFormat, KeyFile } from './key-file.ts';
 import type { FileKey } from './key-parts.ts';
 import { secretWarnings } from './secret-warnings.ts';
 import { counted } from '../../base/text/quantities.ts';
+import { formerItems } from './spring-lists.ts';
+import { groupBy } from '../../base/group-by.ts';
 
 export interface ImportFlags {
   readonly prefix?: string;
@@ -34,6 +36,10 @@ const namedMax = 10;
 /** The planned change for one key of the file. */
 export interface Step {
   readonly outcome: Outcome;
+  /** The file says that it is not secret. */
+  readonly isPlain?: boolean;
+  /** As in `FileKey`. */
+  readonly list?: string | undefined;
   readonly before: ConfigEntry | undefined;
   readonly after: Extract<ConfigOperation, { readonly put: string }> & {
     readonly value: Uint8Array;
@@ -41,6 +47,8 @@ export interface Step {
     readonly flags: number | bigint;
   };
 }
+
+type Change = Omit<Step, 'outcome'> & { readonly outcome: Outcome | 'deleted' };
 
 const limits = {
   /** The server's limit per transaction. */
@@ -62,22 +70,29 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
   for (const note of notes) output.message(`note: ${note}`);
   await withRetryNotices(context, async (client) => {
     const steps = await planSteps(client, context.namespace, keys, flags.secret);
-    const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
+    const deletions = (await formerItems(client, context.namespace, keys)).map(
+      ({ entry, list }): Change => ({
+        ...stepOf({ key: entry.key, value: new Uint8Array() }, entry),
+        outcome: 'deleted',
+        list,
+      }),
+    );
+    const changes = [...deletions, ...steps.filter(({ outcome }) => outcome !== 'unchanged')];
     if (flags.schema) {
       const unchecked = new Set(keys.filter((each) => each.unchecked).map(({ key }) => key));
-      const checked = changes.filter(({ after }) => !unchecked.has(after.put));
+      const checked = changes.filter(({ after, outcome }) => outcome !== 'deleted' && !unchecked.has(after.put));
       const values = Object.fromEntries(checked.map(({ after }) => [after.put, after.value]));
       await client.config.check(values, { namespace: context.namespace });
     }
-    const versions = new Map<Step, number>();
+    const versions = new Map<Change, number>();
     let failure: CliError | undefined;
-    const batches = batchesOf(changes);
+    const batches = batchesByList(changes, context);
     for (const batch of flags.dryRun === true ? [] : batches) {
       failure = await writeKeys(client, context.namespace, batch, versions, flags.reason);
       if (failure !== undefined) break;
     }
-    await report(context, steps, versions, flags);
-    const written = flags.dryRun ? changes : [...versions.keys()];
+    await report(context, [...steps, ...deletions], versions, flags);
+    const written = (flags.dryRun ? changes : [...versions.keys()]).filter(({ outcome }) => outcome !== 'deleted');
     for (const { after, before } of written)
       for (const warning of secretWarnings(after.put, before, after)) output.message(warning);
     await noteReleases(client, context, written);
@@ -158,7 +173,11 @@ export async function readCurrentEntries(
 }
 
 /** Attributes that the file omits keep their current values. */
-export function stepOf({ flags, key, secret, value }: FileKey, before: ConfigEntry | undefined, isSecret?: true): Step {
+export function stepOf(
+  { flags, key, list, secret, value }: FileKey,
+  before: ConfigEntry | undefined,
+  isSecret?: true,
+): Step {
   const hasSameFlags = flags === undefined || flags === (before === undefined ? 0 : exactFlagsOf(before));
   // The number 0 would keep the current flags.
   const clearsFlags = flags === 0 && before?.consulFlags !== undefined;
@@ -168,14 +187,15 @@ export function stepOf({ flags, key, secret, value }: FileKey, before: ConfigEnt
     secret: isSecret ?? secret ?? before?.secret ?? false,
     flags: hasSameFlags ? keptFlagsOf(before) : clearsFlags ? 0n : flags,
   };
-  if (before === undefined) return { outcome: 'created', before, after };
+  const step = { list, isPlain: secret === false, before, after };
+  if (before === undefined) return { outcome: 'created', ...step };
   const isSame = Buffer.compare(before.value, value) === 0 && before.secret === after.secret && hasSameFlags;
-  return { outcome: isSame ? 'unchanged' : 'changed', before, after };
+  return { outcome: isSame ? 'unchanged' : 'changed', ...step };
 }
 
 /** Splits the steps into batches that each fit one transaction. */
-export function batchesOf(steps: readonly Step[]): Step[][] {
-  const batches: Step[][] = [];
+export function batchesOf<T extends Change>(steps: readonly T[]): T[][] {
+  const batches: T[][] = [];
   let bytes = 0;
   for (const step of steps) {
     const size = Buffer.byteLength(step.after.put) + step.after.value.length + limits.operationBytes;
@@ -190,19 +210,32 @@ export function batchesOf(steps: readonly Step[]): Step[][] {
   return batches;
 }
 
+/** If the changes need several transactions, each list gets its own. */
+function batchesByList(changes: readonly Change[], { output }: CliContext): Change[][] {
+  const all = batchesOf(changes);
+  if (all.length <= 1) return all;
+  return [...groupBy(changes, ({ list }) => list ?? '')].flatMap(([list, own]) => {
+    const batches = batchesOf(own);
+    if (list !== '' && batches.length > 1)
+      output.message(`warning: the list ${list} changes in ${batches.length} steps, and programs may see each`);
+    return batches;
+  });
+}
+
 export async function writeKeys(
   client: RollcallClient,
   namespace: string,
-  batch: readonly Step[],
-  versions: Map<Step, number>,
+  batch: readonly Change[],
+  versions: Map<Change, number>,
   reason: string | undefined,
 ): Promise<CliError | undefined> {
   try {
     // A key that was plain when it was read may have become secret since.
-    const then = batch.map(({ after, before }) => ({
-      ...after,
-      secret: after.secret || before?.secret === true ? after.secret : undefined,
-    }));
+    const then = batch.map(({ after, before, isPlain, outcome }) =>
+      outcome === 'deleted'
+        ? { delete: after.put }
+        : { ...after, secret: after.secret || isPlain || before?.secret === true ? after.secret : undefined },
+    );
     const done = await client.config.txn({ namespace, then, checkSchema: false, reason });
     for (const [i, step] of batch.entries()) versions.set(step, done.versions[i] ?? 0);
     return undefined;
@@ -213,7 +246,7 @@ export async function writeKeys(
 }
 
 /** Warns about written keys with an active release, since some instances will not get the new value. */
-async function noteReleases(client: RollcallClient, context: CliContext, written: readonly Step[]): Promise<void> {
+async function noteReleases(client: RollcallClient, context: CliContext, written: readonly Change[]): Promise<void> {
   const { namespace, output } = context;
   if (written.length === 0) return;
   try {
@@ -233,29 +266,32 @@ async function noteReleases(client: RollcallClient, context: CliContext, written
 
 async function report(
   { namespace, output }: CliContext,
-  steps: readonly Step[],
-  versions: ReadonlyMap<Step, number>,
+  steps: readonly Change[],
+  versions: ReadonlyMap<Change, number>,
   flags: ImportFlags,
 ): Promise<void> {
   const dryRun = flags.dryRun === true;
   const done = steps.filter((step) => dryRun || step.outcome === 'unchanged' || versions.has(step));
   const count = (wanted: Outcome): number => done.filter(({ outcome }) => outcome === wanted).length;
   const [created, changed, unchanged] = [count('created'), count('changed'), count('unchanged')];
+  const deleted = done.flatMap(({ after, outcome }) => (outcome === 'deleted' ? after.put : []));
   if (output.format === 'json') {
-    const keys = done.map((step) => {
+    const keys = done.flatMap((step) => {
       const version = versions.get(step) ?? step.before?.version ?? 0;
-      return { key: step.after.put, outcome: step.outcome, version };
+      return step.outcome === 'deleted' ? [] : { key: step.after.put, outcome: step.outcome, version };
     });
-    return output.json('rollcall.config-import.v1', { namespace, dryRun, created, changed, unchanged, keys });
+    return output.json('rollcall.config-import.v1', { namespace, dryRun, created, changed, unchanged, keys, deleted });
   }
   await output.lines(done.filter(({ outcome }) => outcome !== 'unchanged').map((step) => stepLine(step, flags.reveal)));
   const would = dryRun ? 'would be ' : '';
-  output.message(`${created} ${would}created, ${changed} ${would}changed, ${unchanged} unchanged`);
+  const gone = deleted.length > 0 ? `${deleted.length} ${would}deleted from lists, ` : '';
+  output.message(`${created} ${would}created, ${changed} ${would}changed, ${gone}${unchanged} unchanged`);
 }
 
 /** `+ web/retries = 3`, `~ web/timeout = 40s  (was 30s)` */
-function stepLine({ after, before }: Step, reveal: boolean | undefined): string {
+function stepLine({ after, before, outcome }: Change, reveal: boolean | undefined): string {
   const { flags, put: key, secret, value } = after;
+  if (outcome === 'deleted') return printableLine(`- ${key}`);
   const text = valueText({ value, text: Buffer.from(value).toString(), secret, deleted: false }, reveal);
   if (before === undefined) return printableLine(`+ ${key} = ${text}`);
   const secrecy = secret ? 'now secret' : 'no longer secret';

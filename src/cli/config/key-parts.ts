@@ -4,6 +4,8 @@ import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 
 /** A key as a file declares it. */
 export interface FileKey {
+  /** The key of the Spring list that it is a part of. */
+  readonly list?: string;
   readonly key: string;
   readonly value: Uint8Array;
   /** Undefined: not specified in the file. */

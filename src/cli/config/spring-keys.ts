@@ -58,13 +58,11 @@ export function springKeys(
   }
   const keys = [...profiles].flatMap(([profile, units]) => {
     const start = profile === '' ? prefix : `${prefix.slice(0, -1)},${profile}/`;
-    return [...units.values()]
-      .flat()
-      .map(({ key, problem, text }) => ({ key: start + key, value: Buffer.from(text), problem }));
+    return [...units.values()].flat().map(({ key, problem, text }) => {
+      const [, list] = /^(.*?)\[\d+\]/s.exec(key) ?? [];
+      return { key: start + key, value: Buffer.from(text), problem, ...(list && { list: start + list }) };
+    });
   });
-  if (keys.some(({ key }) => /\[\d+\]/.test(key))) {
-    notes.push('each item of a list is a key; if a list has become shorter, delete its other keys');
-  }
   if (profiles.has('default'))
     notes.push("the starter reads the profile default only with Spring Cloud Consul's prefixes");
   return keys;

@@ -84,5 +84,6 @@ export const configDocuments = {
     changed: count('keys that had another value'),
     unchanged: count('keys that had this value already'),
     keys: list(importedKey, 'in the order of the file'),
+    deleted: list(z.string(), 'keys that a list for Spring no longer has'),
   }),
 } as const;

@@ -43,7 +43,7 @@ it('keeps keys secret that became so between the read and the write of an import
 
 it('imports the release of a secret key as a secret, unless the file says otherwise or nothing changes', async () => {
   for (const key of ['stored', 'explicit', 'same', 'revealed']) await client.config.put(key, 'old', { secret: true });
-  await client.config.put('same/.next', value);
+  await client.config.put('same/.next', value, { secret: false });
   const steps = await planSteps(client, 'default', [
     { key: 'stored/.next', value },
     { key: 'new/.next', value },
@@ -56,6 +56,15 @@ it('imports the release of a secret key as a secret, unless the file says otherw
   ]);
   const secrets = steps.filter(({ after }) => after.secret).map(({ after }) => after.put);
   expect(secrets).toEqual(['stored/.next', 'new/.next', 'new']);
+  await writeKeys(
+    client,
+    'default',
+    steps.filter(({ outcome }) => outcome !== 'unchanged'),
+    new Map(),
+    undefined,
+  );
+  const stored = (await client.config.list()).entries.filter(({ key, secret }) => secret && key.endsWith('/.next'));
+  expect(stored.map(({ key }) => key)).toEqual(['new/.next', 'stored/.next']);
 });
 
 it.each([1, 100])('imports a release as a secret beside %i whose keys the user may not read', async (count) => {

@@ -27,7 +27,7 @@ it.each([
 
 it('connecting to a peer port gives a hint to correct --server', () => {
   const error = new ClientError('UNIMPLEMENTED', 'UNRECOGNISED', 'clients connect to 127.0.0.1:7400');
-  expect(cliErrorOf(error).hint).toBe('correct --server or ROLLCALL_SERVER');
+  expect(cliErrorOf(error).hint).toContain('check that --server names Rollcall members');
 });
 
 it('a missing internal file is not a user error', () => {
