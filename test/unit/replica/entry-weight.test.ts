@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { entryWeightMax, weightOf } from '../../../src/core/replica/entry-weight.ts';
 import { admit } from '../../../src/core/replica/rejections.ts';
-import { type ConfigOperation, encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
+import { encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
+import type { ConfigOperation } from '../../../src/core/state-machine/tables/config-types.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { command, Driver, nameOf, specBytes } from '../../kit/support/state-machine/driver.ts';
 

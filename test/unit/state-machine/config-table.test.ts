@@ -3,17 +3,19 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import {
-  type ConfigCommand,
-  type ConfigKey,
   configKeysIn,
-  type ConfigOperation,
-  type ConfigResult,
   configScope,
   configVersionOf,
   configVersionsIn,
   decodeConfigResult,
   encodeConfigCommand,
 } from '../../../src/core/state-machine/tables/config-table.ts';
+import type {
+  ConfigCommand,
+  ConfigKey,
+  ConfigOperation,
+  ConfigResult,
+} from '../../../src/core/state-machine/tables/config-types.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';

@@ -1,10 +1,7 @@
 // The commands and results whose encodings golden.test.ts compares.
 import { type AccessCommand, encodeAccessCommand } from '../../../src/core/state-machine/tables/access-table.ts';
-import {
-  type ConfigCommand,
-  type ConfigOperation,
-  encodeConfigCommand,
-} from '../../../src/core/state-machine/tables/config-table.ts';
+import { encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
+import type { ConfigCommand, ConfigOperation } from '../../../src/core/state-machine/tables/config-types.ts';
 import { encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
 import type {
   Command,

@@ -1,11 +1,7 @@
 import { expect, it } from 'vitest';
 import { featureLevels } from '../../../src/domain/feature-levels.ts';
-import {
-  configKeyIn,
-  type ConfigOperation,
-  encodeConfigCommand,
-  type Secrecy,
-} from '../../../src/core/state-machine/tables/config-table.ts';
+import { configKeyIn, encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
+import type { ConfigOperation, Secrecy } from '../../../src/core/state-machine/tables/config-types.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, specBytes } from '../../kit/support/state-machine/driver.ts';
 

@@ -7,13 +7,12 @@ import {
   type KeyCommand,
 } from '../../../src/core/state-machine/tables/config-commands.ts';
 import {
-  type ConfigKey,
   configKeyIn,
   configKeysIn,
-  type ConfigOperation,
   configVersionsIn,
   encodeConfigCommand,
 } from '../../../src/core/state-machine/tables/config-table.ts';
+import type { ConfigKey, ConfigOperation } from '../../../src/core/state-machine/tables/config-types.ts';
 import { keySessionIn, leaseMsOf, sizeOfKeys } from '../../../src/core/state-machine/tables/key-sessions.ts';
 import { type KeyStep, stepLimits, type StepsResult } from '../../../src/core/state-machine/tables/key-steps.ts';
 import { movedBytesMax } from '../../../src/core/replica/entry-weight.ts';

@@ -1,9 +1,6 @@
 import { expect, it } from 'vitest';
-import {
-  type ConfigOperation,
-  configVersionsIn,
-  encodeConfigCommand,
-} from '../../../src/core/state-machine/tables/config-table.ts';
+import { configVersionsIn, encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
+import type { ConfigOperation } from '../../../src/core/state-machine/tables/config-types.ts';
 import { encodeRetentionCommand, retainedBytesMax } from '../../../src/core/state-machine/tables/retention-table.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { golden } from '../../kit/project/golden.ts';

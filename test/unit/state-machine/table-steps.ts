@@ -12,12 +12,8 @@ import {
 import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import type { DrainSelector } from '../../../src/core/state-machine/codecs/condition-codec.ts';
 import { encodeKeyCommand, type KeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
-import {
-  type ConfigCommand,
-  type ConfigOperation,
-  configTableName,
-  encodeConfigCommand,
-} from '../../../src/core/state-machine/tables/config-table.ts';
+import { configTableName, encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
+import type { ConfigCommand, ConfigOperation } from '../../../src/core/state-machine/tables/config-types.ts';
 import {
   type DrainCommand,
   drainTableName,

@@ -1,7 +1,8 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import type { KeyCommand } from '../../state-machine/tables/config-commands.ts';
-import { type ConfigCommand, configTableName } from '../../state-machine/tables/config-table.ts';
+import { configTableName } from '../../state-machine/tables/config-table.ts';
+import type { ConfigCommand } from '../../state-machine/tables/config-types.ts';
 import { onlyLocks } from '../../state-machine/tables/key-steps.ts';
 import type { Command } from '../../state-machine/types.ts';
 import { memoryOf, payloadBytesOf, weightOf } from '../entry-weight.ts';

@@ -6,13 +6,12 @@ import {
   changeKeys,
   changesShape,
   commandShape,
-  type ConfigCommand,
   configTableName,
-  type ConfigResult,
   movedBytes,
   resultShape,
   versionsScope,
 } from './config-table.ts';
+import type { ConfigCommand, ConfigResult } from './config-types.ts';
 import {
   endSession,
   type EndSessionCommand,

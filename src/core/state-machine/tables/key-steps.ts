@@ -1,21 +1,20 @@
 import { bytes, fields, listOf, type Shape, text, variant, varint, word } from '../../../base/encoding/record-shape.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
 import {
-  configTableLimits,
-  type ConfigKey,
   configKeyIn,
   configScope,
+  configTableLimits,
   deletedKey,
   isEqual,
   isLock,
   type KeyContent,
-  type KeyHold,
   keyShape,
   movedBytes,
   namespaceShape,
   wideNumber,
   writeKey,
 } from './config-table.ts';
+import type { ConfigKey, KeyHold } from './config-types.ts';
 import { isDelayed, keySessionIn } from './key-sessions.ts';
 import { recordsWith, type TableReader, type TableTurn } from './table.ts';
 

@@ -7,13 +7,13 @@ import { visibleRecords } from '../../../registry/api/visible-records.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
 import {
-  type ConfigKey,
   configKeyOf,
   configScope,
   configTableName,
   configVersionOf,
   movedBytes,
 } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
 import { type KeyStep, ownKeys, stepLimits } from '../../../core/state-machine/tables/key-steps.ts';
 import { recordsWith, type TableReader, type TableRecord } from '../../../core/state-machine/tables/table.ts';
 import {

@@ -5,17 +5,19 @@ import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
-  type ConfigCommand,
-  type ConfigKey,
-  type ConfigOperation,
   configKeyIn,
   configKeysIn,
-  type ConfigResult,
   configTableName,
   configVersionsIn,
   decodeConfigResult,
   encodeConfigCommand,
 } from '../../../core/state-machine/tables/config-table.ts';
+import type {
+  ConfigCommand,
+  ConfigKey,
+  ConfigOperation,
+  ConfigResult,
+} from '../../../core/state-machine/tables/config-types.ts';
 import type { Admission } from '../admission.ts';
 import { writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';

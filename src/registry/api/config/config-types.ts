@@ -1,4 +1,4 @@
-import type { ConfigComparison, ConfigKey, ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigComparison, ConfigKey, ConfigOperation } from '../../../core/state-machine/tables/config-types.ts';
 import type { Freshness } from '../fresh-state.ts';
 import type { ResumedWatch, TableBatch } from './table-watch-hub.ts';
 import type { Header, WithHeader } from '../types.ts';

@@ -1,13 +1,13 @@
 import {
   configKeyIn,
   configKeyOf,
-  type ConfigKey,
   configScope,
   configTableName,
   configVersionOf,
   configVersionsIn,
   deletedKey,
 } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
 import type { TableChange, TableReader } from '../../../core/state-machine/tables/table.ts';
 import type { WatchConfigRequest } from './config-types.ts';
 import type { WatchedTable } from './table-watch-hub.ts';

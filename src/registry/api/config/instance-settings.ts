@@ -1,12 +1,8 @@
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { isReached, isSettingKey, valuesFor } from '../../../domain/settings/releases.ts';
 import { nextKeyOf, releasedKeyOf } from '../../../domain/settings/special-keys.ts';
-import {
-  type ConfigKey,
-  configKeyIn,
-  configVersionOf,
-  deletedKey,
-} from '../../../core/state-machine/tables/config-table.ts';
+import { configKeyIn, configVersionOf, deletedKey } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
 import type { TableReader } from '../../../core/state-machine/tables/table.ts';
 import type { ConfigBatch, WatchConfigRequest } from './config-types.ts';
 import { entryBytes, watchedKeys } from './config-watch.ts';

@@ -1,9 +1,6 @@
 import { invalidField } from '../../../domain/errors.ts';
-import {
-  configTableLimits,
-  type ConfigOperation,
-  type Secrecy,
-} from '../../../core/state-machine/tables/config-table.ts';
+import { configTableLimits } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigOperation, Secrecy } from '../../../core/state-machine/tables/config-types.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkKey, checkKeyPrefix, checkKeyValue } from './key-checks.ts';
 import type {

@@ -5,7 +5,8 @@ import {
   type WatchConfigResponse,
   writeWatchConfigResponse,
 } from '../../../gen/responses.ts';
-import { type ConfigKey, isLock } from '../../../core/state-machine/tables/config-table.ts';
+import { isLock } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
 import type { ConfigBatch, KeysResponse } from '../config/config-types.ts';
 import {
   parseConfigHistory,

@@ -1,5 +1,6 @@
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
-import { type ConfigKey, configKeysIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { configKeysIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
 import { lockIn, lockTableName } from '../../../core/state-machine/tables/lock-table.ts';
 import {
   type Confirmed,
