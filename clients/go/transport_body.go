@@ -25,6 +25,8 @@ type watchedBody struct {
 	start   time.Time
 	span    routing.Span
 	ended   atomic.Bool
+	// Since start. Another goroutine may close the body during a read.
+	lastPart, longestPause atomic.Int64
 }
 
 // hasBody is false for an upgraded connection, whose type the program relies on.
@@ -41,10 +43,19 @@ func isEventStream(response *http.Response) bool {
 
 func (b *watchedBody) Read(p []byte) (int, error) {
 	n, err := b.source.Read(p)
+	b.received()
 	if err != nil {
 		b.end(err)
 	}
 	return n, err
+}
+
+// received returns the longest pause so far.
+func (b *watchedBody) received() time.Duration {
+	now := int64(time.Since(b.start))
+	longest := max(b.longestPause.Load(), now-b.lastPart.Swap(now))
+	b.longestPause.Store(longest)
+	return time.Duration(longest)
 }
 
 func (b *watchedBody) Close() error {
@@ -63,7 +74,7 @@ func (b *watchedBody) end(err error) {
 		b.attempt.service.Meter.FailLate(endpoint.Version, endpoint.Id, b.latency)
 	case b.reason != figures.OK:
 	case err == io.EOF, b.endless && !isLate(b.request) && !errors.Is(err, context.DeadlineExceeded):
-		b.attempt.service.Meter.BodyEnded(endpoint.Version, endpoint.Id, time.Since(b.start), err != io.EOF)
+		b.attempt.service.Meter.Paused(endpoint.Version, endpoint.Id, b.received())
 	default:
 		b.attempt.service.Meter.AbandonLate(endpoint.Version, endpoint.Id, b.latency)
 	}

@@ -20,8 +20,8 @@ export const latencyBuckets = 80;
 export const noLatency: Latency = { first: 0, counts: [] };
 export const noTally: CallTally = { calls: 0, errors: 0, latency: noLatency };
 
-/** Callers report only the response bodies that last so long. */
-export const bodyUsMin = 50_000;
+/** Callers report only pauses in a response body from this length on. */
+export const pauseUsMin = 50_000;
 
 const baseUs = 100;
 const bucketsPerDoubling = 4;
@@ -29,6 +29,10 @@ const bucketsPerDoubling = 4;
 export function bucketOf(durationUs: number): number {
   if (!(durationUs > baseUs)) return 0;
   return Math.min(Math.floor(bucketsPerDoubling * Math.log2(durationUs / baseUs)), latencyBuckets - 1);
+}
+
+export function startUsOf(bucket: number): number {
+  return baseUs * 2 ** (bucket / bucketsPerDoubling);
 }
 
 /**
@@ -58,7 +62,7 @@ export function timedCalls({ counts }: Latency): number {
 export function percentileUs(latency: Latency, percent: number): number | undefined {
   let left = Math.max(1, Math.ceil((timedCalls(latency) * percent) / 100));
   const at = latency.counts.findIndex((count) => (left -= count) <= 0);
-  return at < 0 ? undefined : Math.round(baseUs * 2 ** ((latency.first + at + 0.5) / bucketsPerDoubling));
+  return at < 0 ? undefined : Math.round(startUsOf(latency.first + at + 0.5));
 }
 
 export function mergeLatency(a: Latency, b: Latency): Latency {

@@ -286,8 +286,7 @@ export interface PeerFigures {
   readonly warmingCalls: number;
   readonly latency: PeerLatency | undefined;
   readonly reasons: CallReasons | undefined;
-  readonly bodies: PeerLatency | undefined;
-  readonly cancelledStreams: number;
+  readonly pauses: PeerLatency | undefined;
 }
 
 export function writePeerFigures(writer: WireWriter, message: PeerFigures): void {
@@ -297,8 +296,7 @@ export function writePeerFigures(writer: WireWriter, message: PeerFigures): void
   writer.uint(4, message.warmingCalls);
   if (message.latency !== undefined) { writePeerLatency(writer.beginMessage(5), message.latency); writer.endMessage(); }
   if (message.reasons !== undefined) { writeCallReasons(writer.beginMessage(6), message.reasons); writer.endMessage(); }
-  if (message.bodies !== undefined) { writePeerLatency(writer.beginMessage(7), message.bodies); writer.endMessage(); }
-  writer.uint(8, message.cancelledStreams);
+  if (message.pauses !== undefined) { writePeerLatency(writer.beginMessage(7), message.pauses); writer.endMessage(); }
 }
 
 export function readPeerFigures(reader: WireReader, max: Readonly<Record<'counts', number>>): PeerFigures {
@@ -308,8 +306,7 @@ export function readPeerFigures(reader: WireReader, max: Readonly<Record<'counts
   let $warmingCalls: PeerFigures['warmingCalls'] = 0;
   let $latency: PeerFigures['latency'];
   let $reasons: PeerFigures['reasons'];
-  let $bodies: PeerFigures['bodies'];
-  let $cancelledStreams: PeerFigures['cancelledStreams'] = 0;
+  let $pauses: PeerFigures['pauses'];
   while (reader.next()) {
     switch (reader.field) {
       case 1: $calls = reader.uint(); break;
@@ -318,12 +315,11 @@ export function readPeerFigures(reader: WireReader, max: Readonly<Record<'counts
       case 4: $warmingCalls = reader.uint(); break;
       case 5: $latency = readPeerLatency(reader.message(), max); break;
       case 6: $reasons = readCallReasons(reader.message()); break;
-      case 7: $bodies = readPeerLatency(reader.message(), max); break;
-      case 8: $cancelledStreams = reader.uint(); break;
+      case 7: $pauses = readPeerLatency(reader.message(), max); break;
       default: reader.skip();
     }
   }
-  return { calls: $calls, errors: $errors, clientErrors: $clientErrors, warmingCalls: $warmingCalls, latency: $latency, reasons: $reasons, bodies: $bodies, cancelledStreams: $cancelledStreams };
+  return { calls: $calls, errors: $errors, clientErrors: $clientErrors, warmingCalls: $warmingCalls, latency: $latency, reasons: $reasons, pauses: $pauses };
 }
 
 export interface PeerLatency {

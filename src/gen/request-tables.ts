@@ -728,7 +728,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const CallDigest = {
     name: 'CallDigest',
-    blank: () => ({ namespace: '', service: '', calls: 0, errors: 0, total_us: 0, slowest_us: 0, version: '', latency: undefined, client_errors: 0, by_key: false, reasons: undefined, bodies: undefined, cancelled_streams: 0 }),
+    blank: () => ({ namespace: '', service: '', calls: 0, errors: 0, total_us: 0, slowest_us: 0, version: '', latency: undefined, client_errors: 0, by_key: false, reasons: undefined, pauses: undefined }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -741,8 +741,7 @@ export function requestTables(max: CountsMax) {
       client_errors: { number: 9, type: 'uint32' },
       by_key: { number: 10, type: 'bool' },
       reasons: { number: 11, type: 'message', table: CallReasons },
-      bodies: { number: 12, type: 'message', table: LatencyBuckets },
-      cancelled_streams: { number: 13, type: 'uint32' },
+      pauses: { number: 12, type: 'message', table: LatencyBuckets },
     },
   } as const;
   const InstanceDigest = {

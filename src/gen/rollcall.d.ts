@@ -23612,11 +23612,8 @@ export namespace rollcall {
             /** CallDigest reasons. */
             reasons?: (rollcall.v1.CallReasons.$Properties|null);
 
-            /** CallDigest bodies. */
-            bodies?: (rollcall.v1.LatencyBuckets.$Properties|null);
-
-            /** CallDigest cancelledStreams. */
-            cancelledStreams: number;
+            /** CallDigest pauses. */
+            pauses?: (rollcall.v1.LatencyBuckets.$Properties|null);
 
             /**
              * Creates a new CallDigest instance using the specified properties.
@@ -23683,11 +23680,8 @@ export namespace rollcall {
                 /** CallDigest reasons */
                 reasons?: (rollcall.v1.CallReasons.$Properties|null);
 
-                /** CallDigest bodies */
-                bodies?: (rollcall.v1.LatencyBuckets.$Properties|null);
-
-                /** CallDigest cancelledStreams */
-                cancelledStreams?: (number|null);
+                /** CallDigest pauses */
+                pauses?: (rollcall.v1.LatencyBuckets.$Properties|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -33833,8 +33833,7 @@ export const rollcall = $root.rollcall = (() => {
             CallDigest.prototype.clientErrors = 0;
             CallDigest.prototype.byKey = false;
             CallDigest.prototype.reasons = null;
-            CallDigest.prototype.bodies = null;
-            CallDigest.prototype.cancelledStreams = 0;
+            CallDigest.prototype.pauses = null;
 
             CallDigest.create = function(properties) {
                 return new CallDigest(properties);
@@ -33869,10 +33868,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(80).bool(message.byKey);
                 if (message.reasons != null && $Object.hasOwnProperty.call(message, "reasons"))
                     $root.rollcall.v1.CallReasons.encode(message.reasons, writer.uint32(90).fork(), _depth + 1).ldelim();
-                if (message.bodies != null && $Object.hasOwnProperty.call(message, "bodies"))
-                    $root.rollcall.v1.LatencyBuckets.encode(message.bodies, writer.uint32(98).fork(), _depth + 1).ldelim();
-                if (message.cancelledStreams != null && $Object.hasOwnProperty.call(message, "cancelledStreams") && message.cancelledStreams !== 0)
-                    writer.uint32(104).uint32(message.cancelledStreams);
+                if (message.pauses != null && $Object.hasOwnProperty.call(message, "pauses"))
+                    $root.rollcall.v1.LatencyBuckets.encode(message.pauses, writer.uint32(98).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -34002,16 +33999,7 @@ export const rollcall = $root.rollcall = (() => {
                     case 12: {
                             if (wireType !== 2)
                                 break;
-                            message.bodies = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.bodies);
-                            continue;
-                        }
-                    case 13: {
-                            if (wireType !== 0)
-                                break;
-                            if (value = reader.uint32())
-                                message.cancelledStreams = value;
-                            else
-                                delete message.cancelledStreams;
+                            message.pauses = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.pauses);
                             continue;
                         }
                     }

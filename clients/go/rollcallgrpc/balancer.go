@@ -236,8 +236,9 @@ func (b *serviceBalancer) Pick(call balancer.PickInfo) (balancer.PickResult, err
 				var reason figures.Reason
 				outcome, reason = outcomeOf(info, call.Ctx.Err() != nil)
 				service.Done(target, attempt, outcome, reason)
+				// A balancer sees no messages, so all of a cancelled stream counts as a pause.
 				if reason == figures.OK && info.Err != nil {
-					service.Meter.BodyEnded(target.Endpoint.Version, target.Endpoint.Id, 0, true)
+					service.Meter.Paused(target.Endpoint.Version, target.Endpoint.Id, time.Since(start))
 				}
 				if done := call.Ctx.Done(); done != nil && !outcome.IsSuccess() {
 					b.failures.Store(done, target)

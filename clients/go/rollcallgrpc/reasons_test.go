@@ -58,8 +58,9 @@ func TestCanceledStreamHasNoReason(t *testing.T) {
 		_, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
 		Check(t, err)
 		n.Accept(method).Send(&pb.Endpoint{})
+		time.Sleep(100 * time.Millisecond)
 		cancel()
-		Equal(t, expectReason(n, "").CancelledStreams, 1)
+		Equal(t, expectReason(n, "").Pauses.String(), (&pb.LatencyBuckets{First: 39, Counts: []uint32{1}}).String())
 	})
 }
 
@@ -81,8 +82,7 @@ func TestReasonsOfSituations(t *testing.T) {
 				t.Run(vector.Situation+"/"+protocol+"/"+mode, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						digest := expectReason(callIn(t, vector.Situation, protocol, mode), reason)
-						Equal(t, digest.CancelledStreams == 1, vector.Counts == "cancelled_streams")
-						Equal(t, digest.Bodies != nil, vector.Counts == "bodies")
+						Equal(t, digest.Pauses.GetFirst() == 39, vector.Counts == "pauses")
 					})
 				})
 			}
@@ -123,7 +123,12 @@ func callIn(t *testing.T, situation, protocol, mode string) *Network {
 	case "event-stream-cancelled":
 		instance = serveBadly(t, protocol, func(begin, _ func()) { begin(); synctest.Wait(); cancel() })
 	case "event-stream-complete":
-		instance = serveBadly(t, protocol, func(begin, _ func()) { begin(); time.Sleep(100 * time.Millisecond) })
+		instance = serveBadly(t, protocol, func(begin, _ func()) {
+			for range 3 {
+				begin()
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
 	case "no-response-in-time":
 		instance = serveBadly(t, protocol, func(_, _ func()) {})
 	case "cancelled-early":
@@ -185,7 +190,7 @@ func serveBadly(t *testing.T, protocol string, script func(begin, stop func())) 
 			if strings.HasPrefix(r.URL.Path, "/event-stream") {
 				w.Header().Set("Content-Type", "Text/Event-Stream; charset=utf-8")
 			}
-			script(w.(http.Flusher).Flush, func() { server.Close() })
+			script(func() { io.WriteString(w, "part"); w.(http.Flusher).Flush() }, func() { server.Close() })
 			if !strings.HasSuffix(r.URL.Path, "complete") {
 				<-r.Context().Done()
 			}

@@ -21,7 +21,8 @@ from senders import FAILURES, TIMEOUTS, Connect
 
 from rollcall_client import Client
 from rollcall_client import _limits as limits
-from rollcall_client._meter import report_of
+from rollcall_client._clock import monotonic
+from rollcall_client._meter import bucket_of, report_of
 from rollcall_client._reasons import reason_of_error
 
 # The library makes no gRPC calls to instances, so that table does not apply.
@@ -50,7 +51,7 @@ def tls_port(stack: ExitStack, certificate: trustme.LeafCert) -> int:
     return backend.server_port
 
 
-def reasons(client: Client, with_bodies: bool = False) -> dict[str, int]:
+def reasons(client: Client, with_pauses: bool = False) -> dict[str, int]:
     """Takes the reasons of the only digest, and checks that they divide its counts."""
     report = report_of(("", "web", feed.take_counts()) for feed in client._core.engine().follower.feeds.values())
     (digest,) = (each for each in report.digests if each.calls)
@@ -62,9 +63,7 @@ def reasons(client: Client, with_bodies: bool = False) -> dict[str, int]:
     assert digest.calls == digest.errors + sum(digest.latency.counts)
     for name in counts.keys() - {"no_instance"}:
         assert sum(getattr(each.reasons, name) for each in report.instances) == counts[name]
-    if digest.cancelled_streams:
-        return counts | {"cancelled_streams": digest.cancelled_streams}
-    return counts | ({"bodies": sum(digest.bodies.counts)} if with_bodies else {})
+    return counts | ({"pauses": sum(digest.pauses.counts)} if with_pauses else {})
 
 
 def test_statuses(client: Client, cluster: Cluster, backend: Backend, connect: Connect) -> None:
@@ -82,7 +81,7 @@ def test_statuses(client: Client, cluster: Cluster, backend: Backend, connect: C
 def test_slow_bodies(client: Client, cluster: Cluster, backend: Backend, connect: Connect, path: str) -> None:
     serve(cluster, backend.server_port)
     connect()("GET", f"http://web/body/{path}")
-    assert reasons(client, with_bodies=True) == {SITUATIONS["event-stream-complete"]: 1}
+    assert reasons(client, with_pauses=True) == {SITUATIONS["event-stream-complete"]: 1}
 
 
 @pytest.mark.parametrize(
@@ -156,7 +155,7 @@ def test_cancellations(
     ("path", "reads", "expected"),
     [
         ("endless", True, {"abandoned": 1}),
-        ("endless-event-stream", True, {SITUATIONS["event-stream-cancelled"]: 1}),
+        ("endless-event-stream", True, {}),
         ("endless", False, {}),
         ("complete", True, {}),
     ],
@@ -179,6 +178,23 @@ def test_a_timeout_around_a_body(
     serve(cluster, backend.server_port)
     asyncio.run(main())
     assert reasons(client) == expected
+
+
+def test_only_the_longest_pause_counts(client: Client, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    now = [monotonic()]
+
+    def parts() -> Iterator[bytes]:
+        for pause in (1, 3, 2):
+            now[0] += pause
+            yield b"part"
+
+    serve(cluster, 1)
+    base = httpx.MockTransport(lambda _: httpx.Response(200, content=parts()))
+    monkeypatch.setattr("rollcall_client._http.monotonic", lambda: now[0])
+    with httpx.Client(transport=client.transport(base)) as http:
+        http.get("http://web/")
+    (feed,) = client._core.engine().follower.feeds.values()
+    assert [group.total().pauses for group in feed.take_counts().values()] == [{bucket_of(3_000_000): 1}]
 
 
 def test_an_interrupted_thread_abandons_its_call(client: Client, cluster: Cluster) -> None:

@@ -49,6 +49,7 @@ function dispatcherFor(server: PickedEndpoint, call: FetchCall, shownOrigin: str
   const dispatch: Agent['dispatch'] = (options, handler) => {
     removeRepeatedLength(options.headers as Record<string, string>);
     origins.push(String(options.origin));
+    observeParts(handler, server);
     if (secure && server.mutual) {
       const url = new URL(String(options.origin));
       const isPicked = url.host === new URL(shownOrigin).host || isNameOf(url, secure.service, server);
@@ -62,6 +63,17 @@ function dispatcherFor(server: PickedEndpoint, call: FetchCall, shownOrigin: str
     return inner.dispatch({ ...options, origin, headers, servername } as typeof options, handler);
   };
   return { dispatch, isMockActive: inner.isMockActive };
+}
+
+/** Each version of undici calls one of these methods of its handler. */
+function observeParts(handler: object, { received }: PickedEndpoint): void {
+  const methods = handler as Record<string, ((...parts: unknown[]) => unknown) | undefined>;
+  const name = 'onResponseData' in handler ? 'onResponseData' : 'onData';
+  const original = methods[name];
+  methods[name] = function (this: unknown, ...parts): unknown {
+    received?.();
+    return original?.apply(this, parts);
+  };
 }
 
 function originOf({ address, port, protocol }: Pick<PickedEndpoint, 'address' | 'port' | 'protocol'>): string {
@@ -133,15 +145,16 @@ export function report(server: PickedEndpoint, call: FetchCall, attempt: Attempt
   // A replaced `fetch` may have another kind of body.
   if (!(body instanceof ReadableStream)) return;
   const isEndless = isEventStream(response?.headers.get('content-type'));
+  server.received?.();
   // This neither locks nor reads the stream.
   const stream = body as unknown as Readable;
   finished(stream, (error) => {
-    if (!error) return server.bodyEnded?.(false);
+    if (!error) return server.bodyEnded?.();
     const { code } = causeOf(error);
     if (signal?.aborted === true || code === 'UND_ERR_BODY_TIMEOUT') {
       // A signal also aborts a body that nobody reads, even a complete one.
       if (!Readable.isDisturbed(stream)) return;
-      if (isEndless && !isOfInstance(error, call)) server.bodyEnded?.(true);
+      if (isEndless && !isOfInstance(error, call)) server.bodyEnded?.();
       else server.bodyAbandoned?.();
     } else if (code !== 'UND_ERR_DESTROYED' && isOfInstance(error, call)) server.bodyFailed?.();
   });

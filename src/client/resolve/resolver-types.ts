@@ -95,10 +95,15 @@ export interface PickedEndpoint extends ResolvedEndpoint {
    */
   readonly bodyAbandoned?: () => void;
   /**
-   * Counts how long the body of a successful call has lasted, after `done`.
+   * The headers or a part of the body have arrived.
    * @internal
    */
-  readonly bodyEnded?: (isCancelledStream: boolean) => void;
+  readonly received?: () => void;
+  /**
+   * Counts the longest pause in the body of a successful call, after `done`.
+   * @internal
+   */
+  readonly bodyEnded?: () => void;
   /**
    * The call is tried again, after `done`.
    * @internal

@@ -172,9 +172,15 @@ export class ServiceResolver {
     const bodyAbandoned = (): void => {
       if (isSuccess) this.#meter?.abandon(latencyMs ?? 0, picked.version, id);
     };
-    const bodyEnded = (isCancelledStream: boolean): void => {
-      const bodyMs = clock.monotonicMs() - startMs - (latencyMs ?? 0);
-      if (isSuccess) this.#meter?.bodyEnded(bodyMs, picked.version, id, isCancelledStream);
+    let [receivedMs, pauseMs] = [Number.POSITIVE_INFINITY, 0];
+    const received = (): void => {
+      const nowMs = clock.monotonicMs();
+      pauseMs = Math.max(pauseMs, nowMs - receivedMs);
+      receivedMs = nowMs;
+    };
+    const bodyEnded = (): void => {
+      received();
+      if (isSuccess) this.#meter?.paused(pauseMs, picked.version, id);
     };
     const retried = (): void => {
       if (isError) this.retried(picked);
@@ -205,6 +211,7 @@ export class ServiceResolver {
       responded,
       bodyFailed,
       bodyAbandoned,
+      received,
       bodyEnded,
       retried,
       ...picked,

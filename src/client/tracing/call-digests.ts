@@ -38,7 +38,7 @@ export function detailedDigests(services: readonly MeteredService[]): Digests {
   return {
     digests: totals.map(({ name, total }) => ({
       ...detailsOf(total),
-      ...bodiesOf(total),
+      ...pausesOf(total),
       ...name,
       ...countsOf(total),
     })),
@@ -83,8 +83,8 @@ function countsOf({ calls, clientErrors, errors, slowestUs, totalUs }: CallCount
   return { calls, errors, clientErrors, totalUs, slowestUs };
 }
 
-function bodiesOf({ bodies: { counts, first }, cancelledStreams }: CallCounter) {
-  return { bodies: counts.length === 0 ? null : { first, counts: [...counts] }, cancelledStreams };
+function pausesOf({ pauses: { counts, first } }: CallCounter) {
+  return { pauses: counts.length === 0 ? null : { first, counts: [...counts] } };
 }
 
 function detailsOf({ latency: { counts, first }, reasons }: CallCounter) {

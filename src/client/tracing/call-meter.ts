@@ -1,5 +1,5 @@
 import { type CallReason, type CallReasons, addReasons, noReasons } from '../../domain/call-reasons.ts';
-import { bodyUsMin, bucketOf, type Latency, latencyOf } from '../../domain/latency.ts';
+import { bucketOf, type Latency, latencyOf, pauseUsMin } from '../../domain/latency.ts';
 
 /** Versions of one service in a report. Calls to further ones count without a version. */
 const versionsMax = 16;
@@ -12,16 +12,15 @@ export class CallCounter {
   totalUs = 0;
   slowestUs = 0;
   reasons: Record<keyof CallReasons, number> | undefined;
-  cancelledStreams = 0;
   readonly #buckets = new Map<number, number>();
-  #bodies: Map<number, number> | undefined;
+  #pauses: Map<number, number> | undefined;
 
   get latency(): Latency {
     return latencyOf((bucket) => this.#buckets.get(bucket) ?? 0);
   }
 
-  get bodies(): Latency {
-    return latencyOf((bucket) => this.#bodies?.get(bucket) ?? 0);
+  get pauses(): Latency {
+    return latencyOf((bucket) => this.#pauses?.get(bucket) ?? 0);
   }
 
   get meanUs(): number {
@@ -57,8 +56,8 @@ export class CallCounter {
     this.note('abandoned');
   }
 
-  addBodies(bucket: number, count: number): void {
-    (this.#bodies ??= new Map()).set(bucket, (this.#bodies.get(bucket) ?? 0) + count);
+  addPauses(bucket: number, count: number): void {
+    (this.#pauses ??= new Map()).set(bucket, (this.#pauses.get(bucket) ?? 0) + count);
   }
 
   /** The successes and client errors. */
@@ -78,8 +77,7 @@ export class CallCounter {
     this.totalUs += other.totalUs;
     this.slowestUs = Math.max(this.slowestUs, other.slowestUs);
     for (const [bucket, count] of other.#buckets) this.#addTo(bucket, count);
-    this.cancelledStreams += other.cancelledStreams;
-    for (const [bucket, count] of other.#bodies ?? []) this.addBodies(bucket, count);
+    for (const [bucket, count] of other.#pauses ?? []) this.addPauses(bucket, count);
   }
 
   #addTo(bucket: number, count: number): void {
@@ -145,11 +143,10 @@ export class CallMeter {
     this.#counterOf(version, id).abandon(Math.round(durationMs * 1_000));
   }
 
-  /** The body of a success has lasted so long. It counts only for the version, and not in another cluster. */
-  bodyEnded(durationMs: number, version: string, id: string, isCancelledStream: boolean): void {
-    if (id.includes('/')) return;
-    if (isCancelledStream) this.#counterOf(version, '').cancelledStreams += 1;
-    if (durationMs * 1_000 >= bodyUsMin) this.#counterOf(version, '').addBodies(bucketOf(durationMs * 1_000), 1);
+  /** The longest pause in the body of a success. It counts only for the version, and not in another cluster. */
+  paused(durationMs: number, version: string, id: string): void {
+    const us = durationMs * 1_000;
+    if (us >= pauseUsMin && !id.includes('/')) this.#counterOf(version, '').addPauses(bucketOf(us), 1);
   }
 
   #counterOf(version: string, id: string): CallCounter {

@@ -121,6 +121,8 @@ export class GrpcCalls {
     const left = (): void => stream.close(NGHTTP2_CANCEL);
     call.signal.addEventListener('abort', left);
     const response = new GrpcResponse(stream, connection);
+    // The stream stays paused until its reader is ready.
+    if (server.received) stream.pause().on('response', server.received).on('data', server.received);
     void response.ended.then(() => {
       call.signal.removeEventListener('abort', left);
       const load = response.trailers?.[trailerKey];
@@ -128,7 +130,7 @@ export class GrpcCalls {
         load: load === undefined ? undefined : parseLoad(Buffer.from(String(load), 'base64')),
         ...outcomeOf(response, call.signal.aborted, isLate()),
       });
-      if (call.signal.aborted && response.trailers === undefined) server.bodyEnded?.(true);
+      server.bodyEnded?.();
     });
     request.sendTo(stream);
     await Promise.race([response.begun, response.ended]);

@@ -112,6 +112,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#failed = failed;
     this.#isEventStream = isEventStream(headers['content-type']);
     server.responded?.();
+    server.received?.();
     // Most bodies arrive with their headers, so save a write. But flush for a stream that starts idle.
     setImmediate(() => {
       if (!this.#hasBody && !response.writableEnded && !response.destroyed) flushHead(response);
@@ -140,6 +141,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#isOver) return upstream.abort(new Error('not wanted'));
     const { response } = this.#options.call;
     this.#hasBody = true;
+    this.#options.server.received?.();
     if (response.write(part)) return;
     upstream.pause();
     response.once('drain', () => upstream.resume());
@@ -194,7 +196,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#failed === undefined) return;
     this.#end(this.#failed);
     // A broken body is an error by now, and stays one.
-    if (hasEnded || this.#isEventStream) server.bodyEnded?.(!hasEnded);
+    if (hasEnded || this.#isEventStream) server.bodyEnded?.();
     else server.bodyAbandoned?.();
     resolve('answered');
   };

@@ -14,9 +14,8 @@ export interface CallDigest extends Omit<Figures, 'latency'> {
   /** Older libraries report neither. */
   readonly latency?: Latency;
   readonly instances?: readonly InstanceTally[];
-  /** The durations of response bodies. They may belong to calls of earlier reports. */
-  readonly bodies?: Latency;
-  readonly cancelledStreams?: number;
+  /** The longest one of each response body. They may belong to calls of earlier reports. */
+  readonly pauses?: Latency;
 }
 
 export interface InstanceTally extends Figures {

@@ -26,8 +26,7 @@ import { judges, slowMeasures, type Symptom as Shared } from '../call-stats/symp
 export interface Side extends Figures {
   readonly warmingCalls: number;
   /** As in `CallDigest`. */
-  readonly bodies: Latency;
-  readonly cancelledStreams: number;
+  readonly pauses: Latency;
 }
 
 export interface Interval {
@@ -39,7 +38,7 @@ export interface Interval {
 export const symptoms = ['errors', 'abandoned', 'slow', 'verySlow', 'mostlySlow', 'denied', 'rejected'] as const;
 export type Symptom = (typeof symptoms)[number];
 
-export const noSide: Side = { warmingCalls: 0, bodies: noLatency, cancelledStreams: 0, ...noFigures };
+export const noSide: Side = { warmingCalls: 0, pauses: noLatency, ...noFigures };
 
 /** A call is slow above twice the others' 90th percentile, and at least 20 ms above it; very slow at ten times that. */
 const slow = { percent: 90, factor: 2, marginUs: 20_000, very: 10, callsMin: 20, callsMax: 2_000 } as const;
@@ -248,8 +247,7 @@ function slowLimitUs(highUs: number): number {
 export function addSides(a: Side, b: Side): Side {
   return {
     warmingCalls: a.warmingCalls + b.warmingCalls,
-    bodies: mergeLatency(a.bodies, b.bodies),
-    cancelledStreams: a.cancelledStreams + b.cancelledStreams,
+    pauses: mergeLatency(a.pauses, b.pauses),
     ...addFigures(a, b),
   };
 }

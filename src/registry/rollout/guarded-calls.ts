@@ -107,8 +107,7 @@ export class GuardedCalls {
     }
     const sideIn = (side: wire.PeerFigures | undefined): Side => ({
       warmingCalls: side?.warmingCalls ?? 0,
-      bodies: side?.bodies ?? noLatency,
-      cancelledStreams: side?.cancelledStreams ?? 0,
+      pauses: side?.pauses ?? noLatency,
       ...fromPeer(side),
     });
     return taken.map((each) => ({
@@ -127,12 +126,12 @@ export function isNewer({ baseline, version: canary }: Guard, version: string): 
 }
 
 function wireSide(side: Side): wire.PeerFigures {
-  const { bodies, cancelledStreams, warmingCalls } = side;
-  return { ...toPeer(side), bodies, cancelledStreams, warmingCalls };
+  const { pauses, warmingCalls } = side;
+  return { ...toPeer(side), pauses, warmingCalls };
 }
 
-function sizeOf({ bodies, calls, cancelledStreams }: Side): number {
-  return calls + cancelledStreams + timedCalls(bodies);
+function sizeOf({ calls, pauses }: Side): number {
+  return calls + timedCalls(pauses);
 }
 
 export function addCalls(known: ServiceCalls | undefined, more: ServiceCalls): ServiceCalls {
@@ -178,12 +177,12 @@ function instancesOf({ instances = [] }: CallDigest, isWarming: InstanceTest): w
 
 /** Leaves out the calls to other clusters, and those that found no instance. */
 function sideOf(digest: CallDigest, isWarming: InstanceTest): Side {
-  const { bodies = noLatency, cancelledStreams = 0, instances = [], version } = digest;
+  const { instances = [], pauses = noLatency, version } = digest;
   const warming = sumOf(instances.filter(isWarming));
   // Without a version, only an id shows that a call has reached an instance.
   const local =
     version === ''
       ? sumOf(instances.filter((each) => !isRemote(each)))
       : without(fromPeer(digest), sumOf(instances.filter(isRemote)));
-  return { ...local, bodies, cancelledStreams, warmingCalls: warming.calls, latency: without(local, warming).latency };
+  return { ...local, pauses, warmingCalls: warming.calls, latency: without(local, warming).latency };
 }

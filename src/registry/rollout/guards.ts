@@ -34,11 +34,11 @@ import { takenFromSessions } from '../health/mishaps.ts';
 import { sumOf } from '../call-stats/figures.ts';
 import type { ServiceSet } from '../routing/service-sets.ts';
 import type { ServiceView } from '../routing/service-view.ts';
-import { BadBodies } from './bad-bodies.ts';
 import { BadInstances } from './bad-instances.ts';
 import { addSides, Comparison, noSide, type Symptom } from './comparison.ts';
 import { Crashes, endOf } from './crashes.ts';
 import { addCalls, addReporters, type GuardedCalls, isNewer, type ServiceCalls } from './guarded-calls.ts';
+import { Stalls } from './stalls.ts';
 import { capacityOf, forcedRetries, type Verdict, verdictOf } from './verdict.ts';
 
 export interface GuardsOptions {
@@ -54,7 +54,7 @@ interface Watched {
   readonly guard: Guard;
   readonly comparison: Comparison;
   readonly badInstances: BadInstances;
-  readonly badBodies: BadBodies;
+  readonly stalls: Stalls;
   reporters: readonly string[];
   /** Rounds since the last comparison. */
   quietRounds: number;
@@ -177,7 +177,7 @@ export class Guards {
           guard,
           comparison: new Comparison(),
           badInstances: new BadInstances(),
-          badBodies: new BadBodies(),
+          stalls: new Stalls(),
           reporters: [],
           quietRounds: 0,
         };
@@ -217,14 +217,11 @@ export class Guards {
     return crashes?.startTimeMs === startTimeMs ? crashes : undefined;
   }
 
-  #verdict(
-    { badBodies, badInstances, comparison, guard, quietRounds, record }: Watched,
-    set: ServiceSet['set'],
-  ): Verdict {
+  #verdict({ badInstances, comparison, guard, quietRounds, record, stalls }: Watched, set: ServiceSet['set']): Verdict {
     const ids = callableIds(set, guard);
     return verdictOf(comparison, guard, capacityOf(set, guard.version), {
       badInstance: badInstances.worst((id) => ids.includes(id)),
-      badBodies: badBodies.describe(),
+      stalls: stalls.describe(),
       crash: this.#crashesOf(record, guard)?.recent(this.#options.clock.monotonicMs()),
       isLastStep: percentOf(record.policy.shares, guard.version) >= (guard.steps.at(-2) ?? 0),
       isQuiet: quietRounds >= quietRoundsMax,
@@ -280,7 +277,7 @@ export class Guards {
     if (guard.baseline !== undefined) comparison.addWhole(sumOf([canary, former, newer]), guard.baseline.calls, among);
     const isCompared = comparison.add({ canary, others, ms: roundMs }, (counted) => forcedRetries(capacity, counted));
     watched.badInstances.add(instances, others, comparison.slowUs);
-    watched.badBodies.add(canary, others);
+    watched.stalls.add(canary, others);
     watched.quietRounds = isCompared ? 0 : watched.quietRounds + 1;
     watched.reporters = addReporters(watched.reporters, reporters);
     const { detail, verdict } = this.#verdict(watched, set);

@@ -55,8 +55,8 @@ export interface Circumstances {
   readonly isLastStep?: boolean;
   /** What is wrong with a single instance. */
   readonly badInstance?: string | undefined;
-  /** How its response bodies differ. */
-  readonly badBodies?: string | undefined;
+  /** How its response bodies stall. */
+  readonly stalls?: string | undefined;
   readonly crash?: ReturnType<Crashes['recent']>;
 }
 
@@ -64,7 +64,7 @@ export function verdictOf(
   comparison: Comparison,
   guard: Guard,
   capacity: Capacity,
-  { badBodies, badInstance, isLastStep = false, isQuiet = false, crash }: Circumstances = {},
+  { badInstance, crash, isLastStep = false, isQuiet = false, stalls }: Circumstances = {},
 ): Verdict {
   const failing = comparison.worst('failing', ['errors', 'abandoned', 'slow', 'verySlow']);
   if (failing !== undefined) return { verdict: 'failing', detail: symptomText(comparison, failing) };
@@ -84,7 +84,7 @@ export function verdictOf(
   // That may be the fault of its machine, so it causes no rollback.
   if (badInstance !== undefined) return { verdict: 'suspect', detail: badInstance };
   // That may be intended.
-  if (badBodies !== undefined) return { verdict: 'suspect', detail: badBodies };
+  if (stalls !== undefined) return { verdict: 'suspect', detail: stalls };
   if (comparison.decline !== undefined) return { verdict: 'undecided', detail: declineText(comparison.decline) };
   const [ms, calls] = [guard.stepTimeMs - comparison.step.ms, guard.minCalls - comparison.step.calls];
   if (ms <= 0 && calls <= 0) {

@@ -1,7 +1,7 @@
 // The library and the gateway against the reasons that all libraries share.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type ServerResponse } from 'node:http';
 import { connect, constants, createServer as createHttp2Server } from 'node:http2';
 import type { Server, Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
@@ -9,10 +9,11 @@ import { describe, expect, it } from 'vitest';
 import { register } from '../../../src/client/grpc.ts';
 import type { Outcome } from '../../../src/client/index.ts';
 import { errorReasons, reasonCounts, rejectionReasons } from '../../../src/domain/call-reasons.ts';
+import { bucketOf } from '../../../src/domain/latency.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
-import { listen } from '../../kit/fixtures/servers.ts';
+import { listen, serveHttp } from '../../kit/fixtures/servers.ts';
 import { until, waitTimeoutMs } from '../../kit/fixtures/waiting.ts';
 import { certificateOf, IdentityDirectory, newRoot } from '../../kit/support/client/identities.ts';
 import { newClient } from '../../kit/support/client/new-client.ts';
@@ -206,11 +207,7 @@ describe.each<[string, Protocol]>([
     // To the gateway, a caller's timeout looks like a cancellation.
     const given = via === 'gateway' && situation.startsWith('event-stream') ? '' : reason;
     expect(await reported(member, 1)).toEqual(countsOf(isHidden ? 'no_connection' : isLate ? 'timeout' : given));
-    const isCancelled = counts === 'cancelled_streams' || given !== reason;
-    await until(() => counts !== 'bodies' || member.digests.some(({ bodies }) => bodies?.counts?.join() === '1'));
-    await until(
-      () => member.digests.filter(({ cancelledStreams }) => cancelledStreams === 1).length === Number(isCancelled),
-    );
+    await until(() => counts !== 'pauses' || member.digests.some(({ pauses }) => pauses?.counts?.join() === '1'));
   });
 
   it('reports the errors that were retried', async () => {
@@ -231,15 +228,16 @@ function grpcRequest(port: number | undefined, path: string, headers = {}) {
   return session.on('error', () => undefined).request({ ...head, ...headers });
 }
 
-it('the gateway reports a cancelled gRPC stream', async () => {
+it('the gateway reports the pause of a cancelled gRPC stream', async () => {
   const member = await RuleMember.start({ protocol: 'grpc', ports: [await listen(backend('grpc'))] });
   const { close, port } = await callerOf('gateway', 'grpc', member);
   const stream = grpcRequest(port, 'event-stream-cancelled');
-  await once(stream, 'response');
+  await once(stream.resume(), 'data');
+  await new Promise((resolve) => setTimeout(resolve, 100));
   stream.close(constants.NGHTTP2_CANCEL);
   await close();
   expect(await reported(member, 1)).toEqual(countsOf(''));
-  expect(member.digests.filter(({ cancelledStreams }) => cancelledStreams === 1)).toHaveLength(1);
+  expect(member.digests.filter(({ pauses }) => pauses?.counts?.join() === '1')).toHaveLength(1);
 });
 
 it.each([
@@ -255,6 +253,30 @@ it.each([
   stream.close(constants.NGHTTP2_CANCEL);
   await close();
   expect(await reported(member, 1)).toEqual(countsOf(reason));
+});
+
+it('reports only the longest pause in a body', async () => {
+  const responses: ServerResponse[] = [];
+  const port = await serveHttp((_, response) => {
+    responses.push(response);
+    response.flushHeaders();
+  });
+  const member = await RuleMember.start({ ports: [port] });
+  const clock = new ManualClock();
+  const client = newClient({ servers: member.address, clock });
+  const reader = (await client.fetch('web', '/')).body?.getReader();
+  for (const ms of [100, 300, 200]) {
+    clock.advance(ms);
+    responses[0]?.write('part');
+    await reader?.read();
+  }
+  await reader?.cancel();
+  await new Promise(setImmediate);
+  client.close();
+  await reported(member, 1);
+  expect(member.digests.flatMap(({ pauses }) => pauses ?? [])).toMatchObject([
+    { first: bucketOf(300_000), counts: [1] },
+  ]);
 });
 
 it.each<[string, Outcome[], string[]]>([

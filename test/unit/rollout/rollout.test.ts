@@ -103,13 +103,14 @@ describe('a rollout', () => {
   });
 
   it.each<[Behaviour, Behaviour, string]>([
-    [{}, { cancelled: 0.2 }, 'callers cancelled the streams of 20% of its calls, and of 0% in the other'],
-    [{}, { bodyMs: 5_000 }, '100% of its response bodies took over 3.2 s, and only 0% took over 0.8 s in the other'],
-    [{ bodyMs: 300, cancelled: 1 }, { bodyMs: 4_000, cancelled: 1 }, 'of its response bodies took over 3.2 s'],
-    [{ bodyMs: 45, cancelled: 0.9 }, { bodyMs: 150, cancelled: 1 }, ''],
-    [{ bodyMs: 300, cancelled: 1, errors: 0.9 }, { bodyMs: 300, cancelled: 1 }, ''],
-    [{ bodyMs: 10_000 }, { bodyMs: 30_000 }, ''],
-    [{ bodyMs: 500_000, cancelled: 1 }, {}, ''],
+    [{}, { pauseMs: 5_000 }, '100% of its response bodies paused for over 4.6 s, and 0% for over 2.3 s in the other'],
+    [{ pauseMs: 1_000 }, { pauseMs: 3_000 }, 'of its response bodies paused for over 2.8 s'],
+    [{ pauseMs: 1_000, ms: 5_000 }, { pauseMs: 3_000, ms: 3_000 }, 'of its response bodies paused'],
+    [{}, { pauseMs: 90 }, ''],
+    [{ pauseMs: 10_000 }, { pauseMs: 19_000 }, ''],
+    [{ pauseMs: 300, errors: 0.9 }, { pauseMs: 300 }, ''],
+    [{ ms: 1_000 }, { pauseMs: 1_000 }, ''],
+    [{ pauseMs: 500_000 }, {}, ''],
   ])('compares the bodies %j with those of a canary, %j', async (v1, v2, reason) => {
     const shop = await Shop.start('v1', 'v2');
     Object.assign(shop.versions, { v1, v2 });

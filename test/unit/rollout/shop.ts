@@ -10,9 +10,7 @@ export interface Behaviour {
   readonly errors?: number;
   readonly rejected?: number;
   readonly ms?: number;
-  readonly bodyMs?: number;
-  /** The part of the calls whose event stream the caller cancels. */
-  readonly cancelled?: number;
+  readonly pauseMs?: number;
   /** Callers avoid the instance, and give it only this many calls. */
   readonly calls?: number;
 }
@@ -88,9 +86,8 @@ export class Shop {
       const { endpoints = [] } = (await this.client.resolve('web').catch(() => undefined)) ?? {};
       const digests = endpoints.flatMap(({ id, priority, share, version }): CallDigest[] => {
         const {
-          bodyMs,
+          pauseMs,
           calls: own,
-          cancelled = 0,
           errors: errorRate = 0,
           ms = 10,
           rejected = 0,
@@ -104,11 +101,8 @@ export class Shop {
           latency: { first: bucketOf(ms * 1_000), counts: [calls - errors] },
         };
         const instances = [{ id, ...tally }];
-        const ends = {
-          bodies: bodyMs ? { first: bucketOf(bodyMs * 1_000), counts: [calls - errors] } : noLatency,
-          cancelledStreams: Math.round((calls - errors) * cancelled),
-        };
-        const digest = { target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, ...tally, ...ends };
+        const pauses = pauseMs ? { first: bucketOf(pauseMs * 1_000), counts: [calls - errors] } : noLatency;
+        const digest = { target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, pauses, ...tally };
         return calls === 0 ? [] : [digest];
       });
       const follower = [...this.cluster.services].find(([id]) => id !== this.cluster.leader)?.[1];

@@ -49,18 +49,15 @@ type counter struct {
 	reasons        [reasonCount]uint32
 	retried        uint32
 	total, slowest time.Duration
-	buckets        histogram // Only successful calls.
-
-	// Only the counter of a whole version has these.
-	bodies           *histogram
-	cancelledStreams uint32
+	buckets        histogram  // Only successful calls.
+	pauses         *histogram // Only the counter of a whole version has any.
 }
 
-func (c *counter) ownBodies() *histogram {
-	if c.bodies == nil {
-		c.bodies = &histogram{}
+func (c *counter) ownPauses() *histogram {
+	if c.pauses == nil {
+		c.pauses = &histogram{}
 	}
-	return c.bodies
+	return c.pauses
 }
 
 func (c *counter) add(other *counter) {
@@ -74,9 +71,8 @@ func (c *counter) add(other *counter) {
 	c.total += other.total
 	c.slowest = max(c.slowest, other.slowest)
 	c.buckets.add(&other.buckets)
-	c.cancelledStreams += other.cancelledStreams
-	if other.bodies != nil {
-		c.ownBodies().add(other.bodies)
+	if other.pauses != nil {
+		c.ownPauses().add(other.pauses)
 	}
 }
 

@@ -15,7 +15,7 @@ const (
 	maxInstances = 1000
 	// A meter has more than a report, so that it rarely sorts them.
 	maxCounters = 2 * maxInstances
-	minBody     = 50 * time.Millisecond // As in the message CallDigest.
+	minPause    = 50 * time.Millisecond // As in the message CallDigest.
 )
 
 // Meter counts the calls of one query since the last report. Its zero value is ready for concurrent use.
@@ -85,20 +85,14 @@ func (m *Meter) AbandonLate(version, id string, duration time.Duration) {
 	}
 }
 
-// BodyEnded counts how long the body of a success has lasted, unless the instance is in another cluster.
-func (m *Meter) BodyEnded(version, id string, duration time.Duration, isCancelledStream bool) {
-	if duration < minBody && !isCancelledStream || strings.Contains(id, "/") {
+// Paused counts the longest pause in the body of a success, unless the instance is in another cluster.
+func (m *Meter) Paused(version, id string, duration time.Duration) {
+	if duration < minPause || strings.Contains(id, "/") {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := m.group(version).of("")
-	if isCancelledStream {
-		c.cancelledStreams++
-	}
-	if duration >= minBody {
-		c.ownBodies()[bucketOf(duration)]++
-	}
+	m.group(version).of("").ownPauses()[bucketOf(duration)]++
 }
 
 func (m *Meter) take() map[string]group {

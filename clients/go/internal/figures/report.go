@@ -57,18 +57,17 @@ func (r Report) Request() *pb.ReportCallsRequest {
 		}
 		sum := g.sum()
 		request.Digests = append(request.Digests, &pb.CallDigest{
-			Namespace:        key.namespace,
-			Service:          key.service,
-			Version:          key.version,
-			Calls:            sum.calls,
-			Errors:           sum.errors,
-			ClientErrors:     sum.clientErrors,
-			TotalUs:          uint64(sum.total.Microseconds()),
-			SlowestUs:        uint64(sum.slowest.Microseconds()),
-			Latency:          sum.buckets.message(),
-			Reasons:          sum.callReasons(),
-			Bodies:           sum.bodies.message(),
-			CancelledStreams: sum.cancelledStreams,
+			Namespace:    key.namespace,
+			Service:      key.service,
+			Version:      key.version,
+			Calls:        sum.calls,
+			Errors:       sum.errors,
+			ClientErrors: sum.clientErrors,
+			TotalUs:      uint64(sum.total.Microseconds()),
+			SlowestUs:    uint64(sum.slowest.Microseconds()),
+			Latency:      sum.buckets.message(),
+			Reasons:      sum.callReasons(),
+			Pauses:       sum.pauses.message(),
 		})
 	}
 	return request

@@ -4156,22 +4156,21 @@ func (x *ReportHealthResponse) GetTtlMs() uint64 {
 }
 
 type CallDigest struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Namespace        string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Service          string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	Calls            uint32                 `protobuf:"varint,3,opt,name=calls,proto3" json:"calls,omitempty"`
-	Errors           uint32                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"`
-	TotalUs          uint64                 `protobuf:"varint,5,opt,name=total_us,json=totalUs,proto3" json:"total_us,omitempty"`
-	SlowestUs        uint64                 `protobuf:"varint,6,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
-	Version          string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
-	Latency          *LatencyBuckets        `protobuf:"bytes,8,opt,name=latency,proto3" json:"latency,omitempty"`
-	ClientErrors     uint32                 `protobuf:"varint,9,opt,name=client_errors,json=clientErrors,proto3" json:"client_errors,omitempty"`
-	ByKey            bool                   `protobuf:"varint,10,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
-	Reasons          *CallReasons           `protobuf:"bytes,11,opt,name=reasons,proto3" json:"reasons,omitempty"`
-	Bodies           *LatencyBuckets        `protobuf:"bytes,12,opt,name=bodies,proto3" json:"bodies,omitempty"`
-	CancelledStreams uint32                 `protobuf:"varint,13,opt,name=cancelled_streams,json=cancelledStreams,proto3" json:"cancelled_streams,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Calls         uint32                 `protobuf:"varint,3,opt,name=calls,proto3" json:"calls,omitempty"`
+	Errors        uint32                 `protobuf:"varint,4,opt,name=errors,proto3" json:"errors,omitempty"`
+	TotalUs       uint64                 `protobuf:"varint,5,opt,name=total_us,json=totalUs,proto3" json:"total_us,omitempty"`
+	SlowestUs     uint64                 `protobuf:"varint,6,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
+	Version       string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
+	Latency       *LatencyBuckets        `protobuf:"bytes,8,opt,name=latency,proto3" json:"latency,omitempty"`
+	ClientErrors  uint32                 `protobuf:"varint,9,opt,name=client_errors,json=clientErrors,proto3" json:"client_errors,omitempty"`
+	ByKey         bool                   `protobuf:"varint,10,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
+	Reasons       *CallReasons           `protobuf:"bytes,11,opt,name=reasons,proto3" json:"reasons,omitempty"`
+	Pauses        *LatencyBuckets        `protobuf:"bytes,12,opt,name=pauses,proto3" json:"pauses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CallDigest) Reset() {
@@ -4281,18 +4280,11 @@ func (x *CallDigest) GetReasons() *CallReasons {
 	return nil
 }
 
-func (x *CallDigest) GetBodies() *LatencyBuckets {
+func (x *CallDigest) GetPauses() *LatencyBuckets {
 	if x != nil {
-		return x.Bodies
+		return x.Pauses
 	}
 	return nil
-}
-
-func (x *CallDigest) GetCancelledStreams() uint32 {
-	if x != nil {
-		return x.CancelledStreams
-	}
-	return 0
 }
 
 type CallReasons struct {
@@ -6548,7 +6540,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\afailing\x18\x02 \x01(\bR\afailing\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"-\n" +
 	"\x14ReportHealthResponse\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xe1\x03\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xb4\x03\n" +
 	"\n" +
 	"CallDigest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
@@ -6564,8 +6556,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x06by_key\x18\n" +
 	" \x01(\bR\x05byKey\x128\n" +
 	"\areasons\x18\v \x01(\v2\x1e.rollcall.goclient.CallReasonsR\areasons\x129\n" +
-	"\x06bodies\x18\f \x01(\v2!.rollcall.goclient.LatencyBucketsR\x06bodies\x12+\n" +
-	"\x11cancelled_streams\x18\r \x01(\rR\x10cancelledStreams\"\xac\x02\n" +
+	"\x06pauses\x18\f \x01(\v2!.rollcall.goclient.LatencyBucketsR\x06pauses\"\xac\x02\n" +
 	"\vCallReasons\x12\x1f\n" +
 	"\vno_instance\x18\x01 \x01(\x04R\n" +
 	"noInstance\x12#\n" +
@@ -6971,7 +6962,7 @@ var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
 	90,  // 65: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
 	58,  // 66: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
 	57,  // 67: rollcall.goclient.CallDigest.reasons:type_name -> rollcall.goclient.CallReasons
-	58,  // 68: rollcall.goclient.CallDigest.bodies:type_name -> rollcall.goclient.LatencyBuckets
+	58,  // 68: rollcall.goclient.CallDigest.pauses:type_name -> rollcall.goclient.LatencyBuckets
 	58,  // 69: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
 	57,  // 70: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
 	56,  // 71: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest

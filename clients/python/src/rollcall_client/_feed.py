@@ -26,7 +26,7 @@ class Feed:
         self.used = monotonic()
         self._identity = config.identity
         self._mutex = mutex()
-        self._bodies: deque[tuple[str, float, bool]] = deque(maxlen=limits.BODIES_MAX)
+        self._pauses: deque[tuple[str, float]] = deque(maxlen=limits.PAUSES_MAX)
         self._balancer = Balancer(
             selects_role=bool(query.tags or query.metadata), zone=config.zone, pass_over_slow=config.pass_over_slow
         )
@@ -112,16 +112,16 @@ class Feed:
         with self._mutex:
             self._meter.abandon_late(target.version, target.id, us)
 
-    def body_ended(self, target: Target, seconds: float, is_cancelled_stream: bool) -> None:
+    def paused(self, target: Target, seconds: float) -> None:
         """Bodies from other clusters do not count."""
         # The garbage collector may close a response while this thread holds the mutex.
-        if (is_cancelled_stream or seconds >= limits.BODY_MIN) and "/" not in target.id:
-            self._bodies.append((target.version, seconds, is_cancelled_stream))
+        if seconds >= limits.PAUSE_MIN and "/" not in target.id:
+            self._pauses.append((target.version, seconds))
 
     def take_counts(self) -> dict[str, Group]:
         with self._mutex:
-            for _ in range(len(self._bodies)):
-                self._meter.body_ended(*self._bodies.popleft())
+            for _ in range(len(self._pauses)):
+                self._meter.paused(*self._pauses.popleft())
             return self._meter.take()
 
 

@@ -186,7 +186,7 @@ class Call:
 
     def responded(self, status: int, content_type: str) -> bool:
         self._is_event_stream = content_type.partition(";")[0].strip().lower() == "text/event-stream"
-        self._responded_at = monotonic()
+        self._received_at, self._pause = monotonic(), 0.0
         self.server.certified_by_name = self._by_name
         outcome = Outcome.of_status(status)
         self._record(outcome, reason_of_status(status))
@@ -215,15 +215,21 @@ class Call:
         """A timeout or cancellation has interrupted the body. A rejection keeps its reason."""
         # An event stream may have no other end than its cancellation.
         if self._is_event_stream and not is_timeout:
-            self.body_closed(is_cancelled_stream=True)
+            self.body_closed()
         elif self._reason is None and not self.body_ended:
             self.body_ended = True
             self._feed.abandon_late(self.server.target, self._latency_us)
 
-    def body_closed(self, *, is_cancelled_stream: bool = False) -> None:
+    def received(self) -> None:
+        """A part of the body has arrived. If an HTTP client does not show its parts, the whole body is one pause."""
+        now = monotonic()
+        self._received_at, self._pause = now, max(self._pause, now - self._received_at)
+
+    def body_closed(self) -> None:
         """Reads that fail from now on are not the instance's fault."""
         if self._reason is None and not self.body_ended:
-            self._feed.body_ended(self.server.target, monotonic() - self._responded_at, is_cancelled_stream)
+            self.received()
+            self._feed.paused(self.server.target, self._pause)
         self.body_ended = True
 
     def _record(self, outcome: Outcome, reason: Reason | None) -> None:

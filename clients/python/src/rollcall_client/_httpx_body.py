@@ -25,7 +25,9 @@ class _Body:
 class SyncBody(_Body):
     def __iter__(self) -> Iterator[bytes]:
         try:
-            yield from self._source
+            for chunk in self._source:
+                self._call.received()
+                yield chunk
         except BaseException as error:
             self._failed(error)
             raise
@@ -40,6 +42,7 @@ class AsyncBody(_Body):
         chunks = aiter(self._source)
         try:
             async for chunk in chunks:
+                self._call.received()
                 yield chunk
         except BaseException as error:
             self._failed(error)

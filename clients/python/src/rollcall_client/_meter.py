@@ -28,8 +28,7 @@ class Counts:
     slowest_us: int = 0
     buckets: defaultdict[int, int] = field(default_factory=lambda: defaultdict(int))  # Only successful calls.
     reasons: defaultdict[str, int] = field(default_factory=lambda: defaultdict(int))  # By field of CallReasons.
-    bodies: Counter[int] = field(default_factory=Counter)
-    cancelled_streams: int = 0
+    pauses: Counter[int] = field(default_factory=Counter)
 
     @property
     def mean_us(self) -> float:
@@ -45,8 +44,7 @@ class Counts:
             self.buckets[bucket] += count
         for reason, count in other.reasons.items():
             self.reasons[reason] += count
-        self.bodies.update(other.bodies)
-        self.cancelled_streams += other.cancelled_streams
+        self.pauses.update(other.pauses)
 
     def reconcile(self) -> None:
         """Fits in the errors of calls that an earlier report has counted.
@@ -127,12 +125,9 @@ class Meter:
         else:
             self.count(version, id, us, "abandoned")
 
-    def body_ended(self, version: str, seconds: float, is_cancelled_stream: bool) -> None:
-        """Counts how long the body of a success has lasted."""
-        counts = self._group(version)[""]
-        counts.cancelled_streams += is_cancelled_stream
-        if seconds >= limits.BODY_MIN:
-            counts.bodies[bucket_of(round(seconds * 1e6))] += 1
+    def paused(self, version: str, seconds: float) -> None:
+        """Counts the longest pause in the body of a success."""
+        self._group(version)[""].pauses[bucket_of(round(seconds * 1e6))] += 1
 
     def take(self) -> dict[str, Group]:
         """By version. Never empty, so that a service without calls stays on the map."""
@@ -178,8 +173,7 @@ def report_of(taken: Iterable[tuple[str, str, dict[str, Group]]]) -> wire.Report
             total_us=total.total_us,
             slowest_us=total.slowest_us,
             latency=_histogram(total.buckets),
-            bodies=_histogram(total.bodies),
-            cancelled_streams=total.cancelled_streams,
+            pauses=_histogram(total.pauses),
             reasons=total.reasons or None,
         )
         for id, each in group.items():

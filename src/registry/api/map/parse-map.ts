@@ -64,8 +64,7 @@ export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
       instances,
       ...tally,
       ...(digest.by_key && { byKey: true }),
-      ...(digest.bodies && { bodies: checkedLatency(`digests[${i}].bodies`, digest.bodies.values) }),
-      ...(digest.cancelled_streams > 0 && { cancelledStreams: digest.cancelled_streams }),
+      ...(digest.pauses && { pauses: checkedLatency(`digests[${i}].pauses`, digest.pauses.values) }),
     };
   });
   const unassigned = digests.map(({ calls, clientErrors, errors, instances }) => ({

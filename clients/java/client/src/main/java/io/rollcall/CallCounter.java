@@ -8,8 +8,8 @@ import java.util.Optional;
 
 /** The calls to one instance or version. Only successful calls count in the latency buckets. */
 final class CallCounter {
-  /** Quicker response bodies are not reported. */
-  static final long MIN_BODY_MICROS = 50_000;
+  /** Shorter pauses in a response body are not reported. */
+  static final long MIN_PAUSE_MICROS = 50_000;
 
   private static final int BUCKETS = 80;
   private static final int REASONS = Reason.values().length;
@@ -18,10 +18,9 @@ final class CallCounter {
   private final int[] reasons = new int[REASONS];
   private int retried;
 
-  /** Null without any. Only the counter of a whole version has bodies. */
-  private int[] bodies;
+  /** Null without any. Only the counter of a whole version has pauses. */
+  private int[] pauses;
 
-  private int cancelledStreams;
   private int calls;
   private int errors;
   private int clientErrors;
@@ -84,22 +83,18 @@ final class CallCounter {
     }
   }
 
-  void countBody(long micros, boolean isCancelledStream) {
-    cancelledStreams += isCancelledStream ? 1 : 0;
-    if (micros >= MIN_BODY_MICROS) {
-      ownBodies()[bucketOf(micros)]++;
-    }
+  void countPause(long micros) {
+    ownPauses()[bucketOf(micros)]++;
   }
 
-  private int[] ownBodies() {
-    if (bodies == null) {
-      bodies = new int[BUCKETS];
+  private int[] ownPauses() {
+    if (pauses == null) {
+      pauses = new int[BUCKETS];
     }
-    return bodies;
+    return pauses;
   }
 
   void add(CallCounter other) {
-    cancelledStreams += other.cancelledStreams;
     calls += other.calls;
     errors += other.errors;
     clientErrors += other.clientErrors;
@@ -111,8 +106,8 @@ final class CallCounter {
     slowestMicros = Math.max(slowestMicros, other.slowestMicros);
     for (int i = 0; i < BUCKETS; i++) {
       buckets[i] += other.buckets[i];
-      if (other.bodies != null) {
-        ownBodies()[i] += other.bodies[i];
+      if (other.pauses != null) {
+        ownPauses()[i] += other.pauses[i];
       }
     }
   }
@@ -136,10 +131,9 @@ final class CallCounter {
             .setErrors(errors)
             .setClientErrors(clientErrors)
             .setTotalUs(totalMicros)
-            .setSlowestUs(slowestMicros)
-            .setCancelledStreams(cancelledStreams);
-    if (bodies != null) {
-      digest.setBodies(histogram(bodies));
+            .setSlowestUs(slowestMicros);
+    if (pauses != null) {
+      digest.setPauses(histogram(pauses));
     }
     reasons().ifPresent(digest::setReasons);
     return calls == errors ? digest : digest.setLatency(histogram(buckets));

@@ -84,8 +84,8 @@ final class CallReporter {
     counters.of(service, instance.version(), instance.id()).abandon(micros);
   }
 
-  synchronized void countBody(Service service, String version, long micros, boolean isCancelled) {
-    counters.of(service, version, "").countBody(micros, isCancelled);
+  synchronized void countPause(Service service, String version, long micros) {
+    counters.of(service, version, "").countPause(micros);
   }
 
   /** Sends the unreported calls of a closing client, and waits. Do not call it on the loop. */

@@ -301,6 +301,7 @@ final class GrpcBalancer extends LoadBalancer {
         @Override
         public void inboundHeaders() {
           responded = true;
+          pick.bodyContinued();
           // The status of a unary call follows at once, and may be an error.
           if (type == MethodType.SERVER_STREAMING) {
             pick.endWait(false);
@@ -311,6 +312,11 @@ final class GrpcBalancer extends LoadBalancer {
         public void inboundTrailers(Metadata trailers) {
           responded = true;
           hasTrailers = true;
+        }
+
+        @Override
+        public void inboundMessage(int number) {
+          pick.bodyContinued();
         }
 
         @Override
@@ -334,9 +340,7 @@ final class GrpcBalancer extends LoadBalancer {
           boolean hasLeft = code == Status.Code.CANCELLED && responded && !hasTrailers;
           Reason reason = hasLeft ? Reason.NONE : Reason.ofGrpcCode(code, responded);
           pick.done(outcome, reason);
-          if (hasLeft) {
-            pick.countBody(true);
-          }
+          pick.bodyEnded();
           remember(pick, reason);
         }
       };

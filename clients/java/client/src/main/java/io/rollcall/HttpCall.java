@@ -153,7 +153,7 @@ final class HttpCall<T> {
         planRetry(false);
       }
       return next == null
-          ? new ObservedBody<>(handler.apply(response), pick::bodyEnded, broken::complete)
+          ? new ObservedBody<>(handler.apply(response), pick, broken::complete)
           : new UnreadBody<>();
     }
 

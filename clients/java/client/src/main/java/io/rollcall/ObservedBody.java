@@ -11,14 +11,14 @@ import java.util.function.Consumer;
 /** Passes a response body on, and notices if it ends, is closed, or breaks before that. */
 final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   private final BodySubscriber<T> subscriber;
-  private final Runnable onEnded;
+  private final Pick pick;
   private final Consumer<Throwable> onBroken;
   private volatile Flow.Subscription subscription;
   private volatile boolean ended;
 
-  ObservedBody(BodySubscriber<T> subscriber, Runnable onEnded, Consumer<Throwable> onBroken) {
+  ObservedBody(BodySubscriber<T> subscriber, Pick pick, Consumer<Throwable> onBroken) {
     this.subscriber = subscriber;
-    this.onEnded = onEnded;
+    this.pick = pick;
     this.onBroken = onBroken;
   }
 
@@ -35,6 +35,7 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
 
   @Override
   public void onNext(List<ByteBuffer> buffers) {
+    pick.bodyContinued();
     try {
       subscriber.onNext(buffers);
     } catch (RuntimeException e) {
@@ -56,7 +57,7 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   @Override
   public void onComplete() {
     ended = true;
-    onEnded.run();
+    pick.bodyEnded();
     subscriber.onComplete();
   }
 
@@ -69,7 +70,7 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   public void cancel() {
     if (!ended) {
       ended = true;
-      onEnded.run();
+      pick.bodyEnded();
     }
     subscription.cancel();
   }

@@ -35,6 +35,11 @@ public final class Pick {
   /** Negative unless the attempt counts as a success. */
   private final AtomicLong successMicros = new AtomicLong(-1);
 
+  /** Since the start; negative before the response. */
+  private final AtomicLong lastPartNanos = new AtomicLong(-1);
+
+  private final AtomicLong longestPauseNanos = new AtomicLong();
+
   /** A client error is a success too, but keeps its reason if its body is abandoned. */
   private volatile boolean hasReason;
 
@@ -115,6 +120,7 @@ public final class Pick {
       if (outcome == Outcome.SUCCESS) {
         hasReason = reason != Reason.NONE;
         successMicros.set(micros);
+        bodyContinued();
       }
       if (span != null) {
         span.end(outcome == Outcome.SUCCESS ? null : outcome.name());
@@ -153,25 +159,29 @@ public final class Pick {
    */
   public void bodyCancelled(String contentType) {
     if (contentType != null && EVENT_STREAM.matcher(contentType).matches()) {
-      countBody(true);
+      bodyEnded();
     } else {
       bodyAbandoned();
     }
   }
 
-  /**
-   * Reports that the response has ended or was closed after {@code done(SUCCESS)}. A rollout
-   * compares how long that took.
-   */
-  public void bodyEnded() {
-    countBody(false);
+  /** Reports that a part of the response has arrived. Without it, the whole body is one pause. */
+  public void bodyContinued() {
+    long now = System.nanoTime() - startNanos;
+    long last = lastPartNanos.getAndSet(now);
+    if (last >= 0) {
+      longestPauseNanos.accumulateAndGet(now - last, Math::max);
+    }
   }
 
-  void countBody(boolean isCancelledStream) {
-    long micros = successMicros.getAndSet(-1);
-    if (micros >= 0 && !hasReason) {
-      long bodyMicros = (System.nanoTime() - startNanos) / 1_000 - micros;
-      resolver.countBody(node.destination(), bodyMicros, isCancelledStream);
+  /**
+   * Reports that the response has ended or was closed after {@code done(SUCCESS)}. A rollout
+   * compares its longest pause with those of the other versions.
+   */
+  public void bodyEnded() {
+    if (successMicros.getAndSet(-1) >= 0 && !hasReason) {
+      bodyContinued();
+      resolver.countPause(node.destination(), longestPauseNanos.get() / 1_000);
     }
   }
 

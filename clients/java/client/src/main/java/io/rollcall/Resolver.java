@@ -154,10 +154,9 @@ final class Resolver {
   }
 
   /** Bodies from other clusters do not count. */
-  void countBody(Destination instance, long micros, boolean isCancelledStream) {
-    boolean isRemote = instance.id().contains("/");
-    if (!isRemote && (isCancelledStream || micros >= CallCounter.MIN_BODY_MICROS)) {
-      reporter.countBody(service, instance.version(), micros, isCancelledStream);
+  void countPause(Destination instance, long micros) {
+    if (micros >= CallCounter.MIN_PAUSE_MICROS && !instance.id().contains("/")) {
+      reporter.countPause(service, instance.version(), micros);
     }
   }
 

@@ -221,12 +221,9 @@ public abstract class ReasonContract {
     for (CallDigest digest : report.getDigestsList()) {
       CallReasons own = digest.getReasons();
       String name = digest.getService();
-      // On a busy machine, any body may be slow.
-      boolean hasBody = digest.hasBodies() && "bodies".equals(wrong.get(name));
-      String got =
-          describe(own)
-              + "cancelled_streams".repeat(digest.getCancelledStreams())
-              + (hasBody ? "bodies" : "");
+      // On a busy machine, any body may pause.
+      boolean hasPaused = digest.hasPauses() && "pauses".equals(wrong.get(name));
+      String got = describe(own) + (hasPaused ? "pauses" : "");
       if (!wrong.remove(name, got)) {
         wrong.put(name, "got " + got);
       }

@@ -184,9 +184,9 @@ class ReasonsTest extends ReasonContract {
       }
       case "event-stream-cancelled" -> {
         var instance = serve(call -> call.sendHeaders(new Metadata()));
-        expect(name, "cancelled_streams", false, instance);
+        expect(name, "pauses", false, instance);
         var stream = channel(name).newCall(Members.HEALTH, CallOptions.DEFAULT);
-        call(() -> cancelAtHeaders(stream));
+        call(() -> cancelAfterHeaders(stream));
         return;
       }
       case "cancelled-early" -> expect(name, reason, false, serve(call -> context.cancel(null)));
@@ -249,13 +249,14 @@ class ReasonsTest extends ReasonContract {
     call(() -> check(channel));
   }
 
-  private static Status cancelAtHeaders(ClientCall<Empty, Int32Value> call) {
+  private static Status cancelAfterHeaders(ClientCall<Empty, Int32Value> call) {
     var closed = new CompletableFuture<Status>();
     call.start(
         new ClientCall.Listener<>() {
           @Override
           public void onHeaders(Metadata headers) {
-            call.cancel("enough", null);
+            CompletableFuture.delayedExecutor(100, TimeUnit.MILLISECONDS)
+                .execute(() -> call.cancel("enough", null));
           }
 
           @Override

@@ -88,6 +88,7 @@ final class BodyObserver {
   private long observed(Read read) throws IOException {
     try {
       long result = read.run();
+      pick.bodyContinued();
       if (result < 0) {
         stop();
       }
@@ -120,6 +121,7 @@ final class BodyObserver {
 
     @Override
     public void onNext(T part) {
+      pick.bodyContinued();
       delivering = true;
       reader.onNext(part);
       delivering = false;
