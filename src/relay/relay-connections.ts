@@ -1,27 +1,17 @@
 import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import type { Clock } from '../base/clock.ts';
-import type { IdentitySet } from '../client/mutual-tls/identity-files.ts';
-import { tlsHandshake } from '../daemon/net/tls.ts';
 import { SharedQuota } from '../domain/limits/shared-quota.ts';
-import type { CallerRule } from '../domain/security/caller-rule.ts';
-import { relayHealthPath } from '../domain/security/relays.ts';
 import { ownCertificateOf } from '../identity-keeper/own-certificate.ts';
+import { type Arrival, type ArrivalOptions, Arrivals, isHttp } from './arrivals.ts';
 import { Dialer } from './dialer.ts';
-import { HandshakeQueue, Handshakes } from './handshakes.ts';
 import { relayLimits } from './limits.ts';
 import { reject, respond } from './responses.ts';
 import { plainAddress } from './source-address.ts';
 import { Leg, splice } from './splice.ts';
-import { admits, type Peer, peerOf, rejectionOf } from './verdict.ts';
+import { admits, type Peer, rejectionOf } from './verdict.ts';
 
-export interface ConnectionOptions {
-  readonly clock: Clock;
+export interface ConnectionOptions extends ArrivalOptions {
   readonly service: string;
-  /** Of the endpoint. */
-  readonly protocol: string;
-  readonly rule: () => CallerRule | undefined;
-  readonly identity: () => IdentitySet | undefined;
   /** Where the program listens, and the address from which to connect for a caller that has reached this one. */
   readonly program: (reached: string) => {
     readonly host: string;
@@ -31,63 +21,45 @@ export interface ConnectionOptions {
   /** The result of each attempt to connect there. */
   readonly onProgram: (accepts: boolean) => void;
   readonly onCaller: (peer: Peer, isRejected: boolean) => void;
-  /** A limit has closed a connection. */
-  readonly onLimit: (what: string) => void;
   /** Resolves with why the program is not healthy, for anybody to read; undefined: it is. */
   readonly check: () => Promise<string | undefined>;
   /** The number of relays in this process, which share its file descriptors. */
   readonly relays: number;
 }
 
-/** A connection without a verdict yet. */
-interface Arrival {
-  readonly tcp: Socket;
-  readonly address: string;
-  /** The relay's own address on this connection. */
-  readonly reached: string;
-  /** Frees its place among those, and ends their timeout. */
-  readonly settle: () => void;
+interface Connection {
+  readonly peer: Peer;
+  /** At the last call of `peers`. */
+  last?: { readonly bytes: number; readonly wasIdle: boolean };
 }
 
-const healthRequest = new RegExp(`^(GET|HEAD) ${relayHealthPath.replace('.', '\\.')}[ ?]`);
 const keepAliveMs = 30_000;
 /** For the registry's connections, checks and files. */
 const reservedDescriptors = 100;
 
-/** The connections of one relay, from their first byte to their end. */
+/** Admits the callers of one relay by its rule, and connects them to the program. */
 export class RelayConnections {
   readonly #options: ConnectionOptions;
-  readonly #isHttp: boolean;
-  readonly #pending: SharedQuota;
-  readonly #admitted: SharedQuota;
-  readonly #queue: HandshakeQueue;
-  readonly #handshakes: Handshakes;
+  readonly #arrivals: Arrivals;
+  readonly #quota: SharedQuota;
   readonly #dialer: Dialer;
-  readonly #waiting = new Set<Socket>();
-  readonly #open = new Map<Leg, Peer>();
-  readonly #bytes = new WeakMap<Socket, number>();
-  /** Those that `peers` has last left out. */
-  readonly #unused = new WeakSet<Socket>();
+  readonly #open = new Map<Leg, Connection>();
 
   constructor(options: ConnectionOptions) {
-    const { protocol, relays } = options;
-    const descriptors = Math.max(16, (descriptorsMax() - reservedDescriptors) / relays);
+    const descriptors = Math.max(16, (descriptorsMax() - reservedDescriptors) / options.relays);
     const pendingMax = Math.min(relayLimits.pendingMax, Math.floor(descriptors / 4));
     this.#options = options;
-    this.#queue = new HandshakeQueue(options.clock);
+    this.#arrivals = new Arrivals(options, pendingMax);
+    this.#quota = new SharedQuota(Math.min(relayLimits.connectionsMax, Math.floor((descriptors - pendingMax) / 2)));
     this.#dialer = new Dialer(options.clock);
-    this.#isHttp = /^(?:http|grpc|ws|h2c|http2)$/.test(protocol);
-    this.#handshakes = new Handshakes(/^(?:grpc|h2c|http2)$/.test(protocol) ? 'h2' : 'http/1.1');
-    this.#pending = new SharedQuota(pendingMax);
-    this.#admitted = new SharedQuota(Math.min(relayLimits.connectionsMax, Math.floor((descriptors - pendingMax) / 2)));
   }
 
-  /** The callers with an open connection. One of HTTP or gRPC without an identity counts only while it is used. */
+  /** The callers whose connections were in use since the last call. */
   *peers(): Generator<Peer> {
-    for (const [{ stream: socket }, peer] of this.#open) {
-      this.#unused.delete(socket);
-      if (peer.proof === 'identity' || !this.#isIdle(socket)) yield peer;
-      else this.#unused.add(socket);
+    for (const [{ stream }, connection] of this.#open) {
+      const wasIdle = this.#isIdle(stream, connection);
+      connection.last = { bytes: bytesOf(stream), wasIdle };
+      if (!wasIdle) yield connection.peer;
     }
   }
 
@@ -98,40 +70,13 @@ export class RelayConnections {
 
   /** @param socket Must allow a half-open connection. */
   take(socket: Socket): void {
-    const { clock, onLimit, rule } = this.#options;
     const [address, reached] = [plainAddress(socket.remoteAddress ?? ''), plainAddress(socket.localAddress ?? '')];
-    const drop = (): void => {
-      onLimit(`${this.#pending.limit} connections that wait for their handshake`);
-      socket.destroy();
-    };
     socket.on('error', () => socket.destroy());
     if (address === '' || reached === '') return void socket.destroy();
-    const holding = this.#pending.acquire(address, drop);
-    if (holding === undefined) return drop();
-    const timeout = clock.setTimer(relayLimits.pendingMsMax, () => socket.destroy());
-    const settle = (): void => {
-      timeout.cancel();
-      silence.cancel();
-      holding.release();
-      this.#waiting.delete(socket);
-    };
-    const arrival = { tcp: socket, address, reached, settle };
-    const onReadable = (): void => {
-      silence.cancel();
-      const first = socket.read() as Buffer | null;
-      // A check of the port is no caller.
-      if (first === null) return void socket.destroy();
-      socket.unshift(first);
-      this.#begin(socket, first, arrival);
-    };
-    // The caller may wait for the server to speak, or keep the connection for later.
-    const silence = clock.setTimer(this.#isHttp ? relayLimits.pendingMsMax / 2 : relayLimits.silentMs, () => {
-      if (rule()?.mode === 'enforce') return;
-      socket.off('readable', onReadable);
-      this.#judge(socket, { proof: 'plaintext', name: address }, arrival);
+    this.#arrivals.identify(socket, address, (arrival) => {
+      if (arrival.kind === 'caller') this.#admit(socket, reached, arrival);
+      else void this.#respondToCheck(socket, arrival.isHead);
     });
-    this.#waiting.add(socket);
-    socket.once('close', settle).once('readable', onReadable);
   }
 
   /** Closes the connections whose rule or root was withdrawn. */
@@ -139,70 +84,54 @@ export class RelayConnections {
     const { identity, onCaller, rule } = this.#options;
     const [present, set] = [rule(), identity()];
     const rootIds = set === undefined ? [] : ownCertificateOf(set).rootIds;
-    for (const [leg, peer] of this.#open) {
+    for (const [leg, connection] of this.#open) {
+      const { last, peer } = connection;
       const isAdmitted = admits(present, peer);
       if (isAdmitted && (peer.root === undefined || rootIds.includes(peer.root))) continue;
       // `peers` has run only a moment ago, so the bytes since then say too little.
-      if (!isAdmitted && !(this.#unused.has(leg.stream) && this.#isIdle(leg.stream))) onCaller(peer, true);
+      if (!isAdmitted && !(last?.wasIdle && this.#isIdle(leg.stream, connection))) onCaller(peer, true);
       this.#open.delete(leg);
       leg.abort();
     }
   }
 
   closeAll(): void {
-    for (const socket of this.#waiting) socket.destroy();
+    this.#arrivals.closeAll();
     for (const leg of this.#open.keys()) leg.abort();
   }
 
-  /** A caller that has changed to TLS may leave its former connections in a pool for good. */
-  #isIdle(socket: Socket): boolean {
-    const [before, bytes] = [this.#bytes.get(socket), socket.bytesRead + socket.bytesWritten];
-    this.#bytes.set(socket, bytes);
-    return this.#isHttp && this.#options.protocol !== 'ws' && bytes === before;
+  /** An HTTP or gRPC caller that has changed to TLS may leave its former connections in a pool for good. */
+  #isIdle(socket: Socket, { last, peer }: Connection): boolean {
+    const { protocol } = this.#options;
+    return peer.proof !== 'identity' && isHttp(protocol) && protocol !== 'ws' && bytesOf(socket) === last?.bytes;
   }
 
-  #begin(socket: Socket, first: Buffer, arrival: Arrival): void {
-    const { check, identity } = this.#options;
-    const { address } = arrival;
-    const [, method] = healthRequest.exec(first.toString('latin1', 0, 64)) ?? [];
-    if (method !== undefined) {
-      void check().then((why) =>
-        respond(socket, why ? '503 Service Unavailable' : '200 OK', why ? `down: ${why}` : 'up', method === 'HEAD'),
-      );
-    } else if (first[0] !== tlsHandshake || (first[1] ?? 3) !== 3)
-      this.#judge(socket, { proof: 'plaintext', name: address }, arrival);
-    else {
-      const leaveQueue = this.#queue.add(address, () => {
-        const set = identity();
-        if (set === undefined || socket.destroyed) return void socket.destroy();
-        this.#handshakes.begin(socket, set, (secured) => {
-          leaveQueue();
-          secured.on('error', () => secured.destroy());
-          this.#judge(secured, peerOf(secured, address, ownCertificateOf(identity() ?? set).roots), arrival);
-        });
-      });
-      socket.once('close', leaveQueue);
-    }
+  async #respondToCheck(socket: Socket, isHead: boolean): Promise<void> {
+    const why = await this.#options.check();
+    respond(socket, why ? '503 Service Unavailable' : '200 OK', why ? `down: ${why}` : 'up', isHead);
   }
 
-  #judge(socket: Socket, shown: Peer, { reached, settle, tcp }: Arrival): void {
-    const { clock, onCaller, onLimit, onProgram, program, rule, service } = this.#options;
+  /** @param reached The relay's own address on this connection. */
+  #admit(tcp: Socket, reached: string, { peer: shown, socket }: Extract<Arrival, { kind: 'caller' }>): void {
+    const { clock, onCaller, onLimit, onProgram, program, protocol, rule, service } = this.#options;
     const peer = shown.proof === 'plaintext' && rule()?.mode === 'open' ? { beforeReport: true, ...shown } : shown;
     const isAdmitted = admits(rule(), peer);
     onCaller(peer, !isAdmitted);
-    if (!isAdmitted) return this.#isHttp ? reject(socket, rejectionOf(service, rule(), peer)) : void socket.destroy();
-    settle();
+    if (!isAdmitted)
+      return isHttp(protocol) ? reject(socket, rejectionOf(service, rule(), peer)) : void socket.destroy();
+    this.#arrivals.release(tcp);
     const leg = new Leg(socket, tcp);
     const drop = (): void => {
-      onLimit(`${this.#admitted.limit} connections`);
+      onLimit(`${this.#quota.limit} connections`);
       leg.abort();
     };
-    const holding = this.#admitted.acquire(peer.name, drop);
+    const holding = this.#quota.acquire(peer.name, drop);
     if (holding === undefined) return drop();
-    this.#open.set(leg, peer);
+    const connection = { peer };
+    this.#open.set(leg, connection);
     socket.setKeepAlive(true, keepAliveMs).once('close', () => {
       holding.release();
-      if (this.#open.delete(leg) && !this.#isIdle(socket)) onCaller(peer, false);
+      if (this.#open.delete(leg) && !this.#isIdle(socket, connection)) onCaller(peer, false);
     });
     const options = { noDelay: true, allowHalfOpen: true, ...program(reached) };
     splice(leg, (onread) => this.#dialer.connect({ onread, ...options }), clock).then(
@@ -210,6 +139,10 @@ export class RelayConnections {
       ({ code, message }: NodeJS.ErrnoException) => (code === 'ECONNREFUSED' ? onProgram(false) : onLimit(message)),
     );
   }
+}
+
+function bytesOf(socket: Socket): number {
+  return socket.bytesRead + socket.bytesWritten;
 }
 
 /** Node.js has raised the soft limit to the hard one. */

@@ -13,7 +13,7 @@ const readers = [
   'src/client/resolve/fetch-attempt.ts',
   'src/domain/call-failure.ts',
   'src/frontends/http/json-api.ts',
-  'src/relay/',
+  'src/relay/relay-connections.ts',
   'src/sync/registries/',
 ];
 
