@@ -12,11 +12,12 @@ import { type AgentLog, messageOf } from '../log.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import { type MemberPool, Unavailable } from '../members/member-pool.ts';
 import type { MemberRequest, MemberResponse } from '../members/transport.ts';
-import { type Definitions, type Identified, keyOf, type LocalCheck, type LocalService } from './definitions.ts';
-import { LocalState, nodeItself, type SavedState } from './local-state.ts';
+import { type Identified, keyOf, type LocalCheck, type LocalService } from './definitions.ts';
+import { LocalState, type SavedState } from './local-state.ts';
 import { putRequest, Registrar } from './registrar.ts';
+import { ownersIn, RemoteNode, type Repair, repairsOf } from './repairs.ts';
 import { Replay } from './replay.ts';
-import { followDefaultToken, ownerOf, spareTokensFor } from './spare-tokens.ts';
+import { followDefaultToken, ownerOf } from './spare-tokens.ts';
 
 export interface NodeSyncOptions {
   readonly clock: Clock;
@@ -34,8 +35,6 @@ const syncEveryMs = 10_000;
 const retryMs = 2_000;
 
 type Reported = readonly [response: SyncResponse, clusterId: string];
-/** Maintenance has no definition. */
-type Repair = readonly [subject: string, definition: Definition | undefined, run: () => Promise<MemberResponse>];
 type Definition = LocalService | LocalCheck;
 
 export interface Rejection {
@@ -219,11 +218,18 @@ export class NodeSync {
     state.cluster = { datacenter: remote.Datacenter ?? state.cluster.datacenter, isScoped: remote.IsScoped === true };
     const rejections: Rejection[] = [];
     let hasRegistered = false;
-    for (const [subject, definition, run] of this.#repairs(remote)) {
-      const { body, status } = await run();
-      hasRegistered ||= status === 200 && definition !== undefined;
-      if (status === 200) continue;
-      rejections.push({ message: `the members reject ${subject}: ${body.toString()}`, definition, status });
+    const node = new RemoteNode(remote);
+    for (const owner of ownersIn(state)) {
+      const [service, stored] = [state.services.get(keyOf(owner)), node.service(owner)];
+      if (service !== undefined) service.drain = stored?.Drain;
+      if (service?.digest === '' && stored !== undefined) service.digest = stored.Digest;
+      for (const repair of repairsOf(owner, state, node)) {
+        const [{ body, status }, { definition }] = [await this.#repair(owner, repair), repair];
+        hasRegistered ||= status === 200 && definition !== undefined;
+        if (status === 200) continue;
+        const message = `the members reject ${subjectOf(owner, repair)}: ${body.toString()}`;
+        rejections.push({ message, definition, status });
+      }
     }
     // A registration carries the status of its checks, but not their output.
     if (hasRegistered && state.checks.size > 0) await this.#report();
@@ -250,52 +256,17 @@ export class NodeSync {
     return [JSON.parse(body.toString()) as SyncResponse, String(headers[agentHeaders.cluster])];
   }
 
-  /** The node comes first, so that its checks and maintenance apply before any service becomes callable. */
-  *#repairs(remote: SyncResponse): Generator<Repair, void, undefined> {
+  #repair(owner: Identified, repair: Repair): Promise<MemberResponse> {
     const { registrar, state } = this;
-    const remoteId = (each: Identified): string => (remote.IsScoped === true && each.id !== '' ? keyOf(each) : each.id);
-    // Files with different tokens keep their ids, even if one token may change the other's service.
-    const isShared = (added: Definitions): boolean => remote.IsScoped === true && state.isSharedWithFile(added);
-    const stored = new Map(remote.Services.map((each) => [each.ID, each]));
-    const checkIds = new Set(remote.Checks);
-    const checked = [...state.checks.values()].map(ownerOf);
-    const owners = new Map([nodeItself, ...state.services.values(), ...checked].map((each) => [keyOf(each), each]));
-    for (const [key, owner] of owners) {
-      const [service, checks] = [state.services.get(key), state.checksOf(owner)];
-      const { Digest: digest, Drain: drain } = stored.get(remoteId(owner)) ?? {};
-      const subject = owner.id === '' ? 'the node' : `service ${JSON.stringify(owner.id)}`;
-      if (service !== undefined) service.drain = drain;
-      if (service?.digest === '' && digest !== undefined) service.digest = digest;
-      // Only definitions from files claim their ids here. Those from requests claimed them when they were accepted.
-      if (service !== undefined && (digest === undefined || service.digest !== digest)) {
-        const isRepair =
-          !service.isFromFile || service.digest !== undefined || isShared({ services: [service], checks });
-        const options = { isRepair, isLost: digest === undefined, spareTokens: spareTokensFor(state, owner) };
-        yield [subject, service, () => registrar.service(service, checks, options)];
-      } else {
-        for (const check of checks) {
-          const isUnplaced = remote.IsScoped === true && check.service === '';
-          const isLost = !isUnplaced && !checkIds.has(remoteId(check));
-          if (!isLost && !isUnplaced && check.isAccepted === true) continue;
-          const options = {
-            isLost,
-            isRepair: !check.isFromFile || check.isAccepted === true || isShared({ services: [], checks: [check] }),
-            spareTokens: spareTokensFor(state, owner, check),
-          };
-          yield [
-            `check ${JSON.stringify(check.id)}`,
-            check,
-            () => registrar.check(check, state.servicesWithId(owner.id), options),
-          ];
-        }
-      }
-      const maintenance = state.maintenance.get(key);
-      if (maintenance !== undefined && maintenance.isEnabled !== remote.Maintenance.includes(remoteId(owner))) {
-        const options = { spareTokens: spareTokensFor(state, owner) };
-        yield [`the maintenance of ${subject}`, undefined, () => registrar.maintenance(maintenance, [owner], options)];
-      }
-    }
+    if (repair.kind === 'service') return registrar.service(repair.definition, repair.checks, repair.options);
+    if (repair.kind === 'maintenance') return registrar.maintenance(repair.maintenance, [owner], repair.options);
+    return registrar.check(repair.definition, state.servicesWithId(owner.id), repair.options);
   }
+}
+
+function subjectOf(owner: Identified, { definition, kind }: Repair): string {
+  if (definition !== undefined) return `${kind} ${JSON.stringify(definition.id)}`;
+  return `the maintenance of ${owner.id === '' ? 'the node' : `service ${JSON.stringify(owner.id)}`}`;
 }
 
 function leaseError(status: number, reason: string): ServerError {
