@@ -321,10 +321,9 @@ final class GrpcBalancer extends LoadBalancer {
 
         @Override
         public void streamClosed(Status status) {
-          // While gRPC could still retry a call, a tracer sees its deadline as a cancellation.
+          // A tracer sees a deadline as a cancellation if gRPC could retry, or the server is first.
           boolean isLate =
               status.getCode() == Status.Code.CANCELLED
-                  && !responded
                   && (hasExpired(ofOptions) || hasExpired(ofContext));
           Status.Code code = isLate ? Status.Code.DEADLINE_EXCEEDED : status.getCode();
           Outcome outcome =
