@@ -2,20 +2,19 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { Command, CommanderError, Help } from 'commander';
 import { ClientError } from '../client/client-error.ts';
+import { quoteIfNeeded } from '../format/shell-quote.ts';
 import { isOnCommandLine } from './access/chosen-cluster.ts';
 import { addCommands } from './commands.ts';
-import type { CliIo } from './context.ts';
-import { addGlobalOptions, streamsOf } from './context.ts';
+import { addGlobalOptions, type CliIo, streamsOf } from './context.ts';
 import { CliError, cliErrorOf, exitCodes } from './exit-codes.ts';
 import { fileErrorOf } from './file-error.ts';
-import { namespacedLists, spanningLists } from './habits/aliases.ts';
+import { namespacedLists, pathOf, spanningLists } from './habits/aliases.ts';
 import { hintFor } from './habits/hints.ts';
 import { readVerb } from './habits/list-words.ts';
-import { applyOutputOption } from './habits/output-options.ts';
 import { mayNeedSpelling, spelledOut } from './habits/spellings.ts';
 import { Output } from './output/output.ts';
 import { packageVersion } from './package-version.ts';
-import { quoteIfNeeded } from '../format/shell-quote.ts';
+import { namingCommands } from './output/names.ts';
 
 const versionFlag = '--version';
 
@@ -321,4 +320,13 @@ function cameInUtf8(): boolean {
   } catch {
     return true;
   }
+}
+
+/** Runs before a command's action. Applies `--output wide`, and rejects `--output name` before anything changes. */
+function applyOutputOption(command: Command): void {
+  const { output } = command.optsWithGlobals<{ readonly output: string }>();
+  if (output === 'wide' && command.options.some(({ long }) => long === '--wide')) command.setOptionValue('wide', true);
+  if (output !== 'name' || namingCommands.includes(pathOf(command))) return;
+  const hint = `use table, wide, json or yaml; these commands print names: ${namingCommands.join(', ')}`;
+  throw new CliError(exitCodes.usage, `${pathOf(command)} has no --output name`, hint, { field: 'output' });
 }

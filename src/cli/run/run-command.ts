@@ -1,18 +1,19 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
-import { InvalidArgumentError, Option } from 'commander';
+import { isIPv6 } from 'node:net';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { RollcallClient } from '../../client/client.ts';
 import type { InstanceInput } from '../../client/types.ts';
-import { freePort } from './free-port.ts';
-import type { Check } from './local-check.ts';
-import { parseCheck } from './local-check.ts';
-import type { CliContext, CliIo } from '../context.ts';
-import { contextOf, environmentFor, withClient } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, environmentFor, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { withHealthOptions } from '../instances/health-option.ts';
-import type { InstanceFlags } from '../instances/instance-options.ts';
-import { instanceOf, withInstanceOptions } from '../instances/instance-options.ts';
+import { type InstanceFlags, instanceOf, withInstanceOptions } from '../instances/instance-options.ts';
+import { checkTtl, collecting, durationOption, parseEndpoint, parseInteger } from '../values.ts';
+import { noteVersion } from '../instances/version-text.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
+import { ownAddress } from '../../client/connection/own-address.ts';
+import { freePort } from './free-port.ts';
+import { type Check, parseCheck } from './local-check.ts';
 import {
   addIdentityOptions,
   checkNotRelayed,
@@ -22,12 +23,9 @@ import {
   withRelayedCheck,
 } from './relay-options.ts';
 import { RunIdentity } from './run-identity.ts';
-import { withHost, withOwnAddress } from './run-address.ts';
 import { type ConfigPlan, RunConfig } from './run-config.ts';
 import { type RunPlan, withVariables } from './run-plan.ts';
 import { Supervisor } from './run-supervisor.ts';
-import { checkTtl, collecting, durationOption, parseEndpoint, parseInteger } from '../values.ts';
-import { noteVersion } from '../instances/version-text.ts';
 
 const examples = `
 The environment of CMD has ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE and
@@ -334,4 +332,31 @@ function readinessOf(
   if (first === undefined) return [];
   const { address, port } = first;
   return [...new Set([address, '127.0.0.1', '::1'])].map((host) => ({ kind: 'tcp', host, port }));
+}
+
+/** An empty or wildcard host in an endpoint. */
+const openHost = /(?<=:\/\/)(?:0\.0\.0\.0|\[::\])?(?=:[^:]+$)/;
+
+/** Puts the address into an endpoint whose host is empty or a wildcard. */
+function withHost(endpoint: string, address: string): string {
+  return endpoint.replace(openHost, isIPv6(address) ? `[${address}]` : address);
+}
+
+/** Completes endpoints with the address from which this machine reaches the members. */
+async function withOwnAddress(
+  endpoints: readonly string[],
+  { output, servers }: CliContext,
+): Promise<readonly string[]> {
+  if (!endpoints.some((text) => openHost.test(text))) return endpoints;
+  const needsIPv4 = endpoints.some((text) => text.includes('://0.0.0.0:'));
+  const address = await ownAddress(servers, needsIPv4);
+  const hint = 'write the host into --endpoint, as in main=http://10.0.0.7:8080';
+  if (address === undefined) {
+    const message = `no ${needsIPv4 ? 'IPv4 ' : ''}address of this machine reaches ${servers.join(', ')}`;
+    throw new CliError(exitCodes.usage, message, `correct --server, or ${hint}`, { field: 'endpoint' });
+  }
+  if (isLoopback(address)) {
+    output.message(`rollcall: using ${address}, since the members are on loopback; for other machines, ${hint}`);
+  }
+  return endpoints.map((text) => withHost(text, address));
 }

@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net';
+import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { pause } from '../../client/connection/backoff.ts';
@@ -19,9 +20,9 @@ import { claimPort } from '../../relay/port-claim.ts';
 import { Relay } from '../../relay/relay.ts';
 import { type CliContext, clockOf } from '../context.ts';
 import { identityFailure } from '../secure-calls/keeper-options.ts';
+import { listeners } from '../../relay/listeners.ts';
 import { downReason } from './down-reason.ts';
 import { type NetworkCheck, runCheck } from './local-check.ts';
-import { publicPorts } from './public-ports.ts';
 import type { IdentityPlan, RelayPlan } from './relay-options.ts';
 
 /** Checks that arrive within this time share one result, so that nobody can load the program through them. */
@@ -275,4 +276,23 @@ function localCheckOf(check: HealthCheck, host: string, { endpoint, programPort:
   const authority = check.host ?? `${bracketed(endpoint.address)}:${endpoint.port}`;
   if (check.kind === 'grpc') return { kind: 'grpc', host, port, service: check.grpcService ?? '', authority };
   return { kind: 'http', url: `http://${bracketed(host)}:${port}${check.path ?? '/'}`, authority };
+}
+
+/** The TCP ports beyond loopback on which the descendants of this process listen. Empty where Linux does not tell. */
+async function publicPorts(pid: number): Promise<number[]> {
+  const sockets = new Set((await Promise.all((await descendantsOf(`${pid}`)).map(socketsOf))).flat());
+  const own = (await listeners()).filter(
+    ({ inode, scope }) => scope !== 'loopback' && sockets.has(`socket:[${inode}]`),
+  );
+  return [...new Set(own.map(({ port }) => port))].sort((a, b) => a - b);
+}
+
+async function descendantsOf(pid: string): Promise<string[]> {
+  const children = (await readFile(`/proc/${pid}/task/${pid}/children`, 'latin1').catch(() => '')).match(/\d+/g) ?? [];
+  return [...children, ...(await Promise.all(children.map(descendantsOf))).flat()];
+}
+
+async function socketsOf(pid: string): Promise<string[]> {
+  const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  return Promise.all(descriptors.map((each) => readlink(`/proc/${pid}/fd/${each}`).catch(() => '')));
 }

@@ -1,6 +1,5 @@
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Dispatcher } from 'undici';
-import type { HttpCall } from './http-call.ts';
 import { type AttemptReason, isEventStream, reasonOfHttpStatus } from '../../domain/balance/outcome.ts';
 import { isIdempotent, isUnavailable } from '../../domain/balance/retries.ts';
 import { provesNoSpeed } from '../../domain/balance/call-cost.ts';
@@ -12,7 +11,7 @@ import { forHttp1, forHttp2, type Headers, type RawHeaders } from '../header-fie
 import { endToEnd } from '../headers.ts';
 import { endConnectionAfter } from '../../daemon/http/early-response.ts';
 import { InstanceProblem, Problem, timeoutError } from '../problem.ts';
-import { flushHead, rawOf, writeHead } from './response-head.ts';
+import type { HttpCall } from './http-call.ts';
 
 /** `stale`: the instance closed an idle connection as the request was sent, which does not count as a failure. */
 export type Outcome = 'answered' | 'again' | 'stale';
@@ -262,4 +261,42 @@ function decoded(name: string): string {
   } catch {
     return name;
   }
+}
+
+interface ResponseHead {
+  readonly status: number;
+  /** The reason phrase, which Undici has decoded as UTF-8. */
+  readonly text: string;
+  readonly headers: Headers;
+  readonly raw: RawHeaders;
+}
+
+/** Throws if the caller's protocol cannot carry the head. The response can then still be used for an error. */
+function writeHead(response: ServerResponse, { headers, raw, status, text }: ResponseHead): void {
+  const { httpVersion, httpVersionMajor, method } = response.req;
+  const own = response.getHeaders();
+  // Node would encode the whole head as UTF-8.
+  delete headers['expect'];
+  try {
+    if (httpVersionMajor !== 1) return void response.writeHead(status, forHttp2(headers));
+    const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
+    // Only a chunked body has trailers.
+    if (!hasBody || httpVersion !== '1.1' || headers['content-length'] !== undefined) delete headers['trailer'];
+    const phrase = text.includes('\uFFFD') ? undefined : Buffer.from(text).toString('latin1');
+    response.writeHead(status, phrase, forHttp1(headers, raw));
+  } catch (error) {
+    for (const name of response.getHeaderNames()) response.removeHeader(name);
+    for (const [name, value = ''] of Object.entries(own)) response.setHeader(name, value);
+    if (httpVersionMajor === 1) response.statusMessage = '';
+    throw error;
+  }
+}
+
+/** Sends the head before the body. `flushHeaders` would encode it as UTF-8. */
+function flushHead(response: ServerResponse): void {
+  if (response.req.httpVersionMajor === 1) response.write('', 'latin1');
+}
+
+function rawOf(fields: Dispatcher.DispatchController['rawHeaders']): RawHeaders {
+  return ((fields ?? []) as Buffer[]).map((each) => each.toString('latin1'));
 }
