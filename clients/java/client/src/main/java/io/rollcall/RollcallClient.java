@@ -89,23 +89,26 @@ public final class RollcallClient implements AutoCloseable {
    */
   public synchronized HttpClient httpClient() {
     if (http == null) {
-      http =
-          httpClient(
-              HttpClient.newBuilder()
-                  .version(HttpClient.Version.HTTP_1_1)
-                  .connectTimeout(Duration.ofSeconds(1))
-                  .executor(context.loop()::offload)
-                  .build(),
-              Query::of);
+      http = httpClient(ServiceHttpClient.defaultDelegate(context.loop()::offload), Query::of);
     }
     return http;
+  }
+
+  /** Like {@link #httpClient()}, with its connections, for other namespaces, tags or versions. */
+  public HttpClient httpClient(Function<String, Query> queryOfHost) {
+    return httpClient(queryOfHost, HttpOptions.defaults());
+  }
+
+  /** Like {@link #httpClient(Function)}, with other names for TLS and {@code Host}. */
+  public HttpClient httpClient(Function<String, Query> queryOfHost, HttpOptions options) {
+    return httpClient(((WrappingClient) httpClient()).delegate, queryOfHost, options);
   }
 
   /**
    * Returns a client for {@code http://SERVICE/PATH}.
    *
    * @param delegate sends the requests; give it a connect timeout, so that calls leave a dead
-   *     machine
+   *     machine, and HTTP/1.1 unless all instances handle an upgrade to HTTP/2
    * @param queryOfHost such as {@code Query::of}; its results are cached
    */
   public HttpClient httpClient(HttpClient delegate, Function<String, Query> queryOfHost) {

@@ -6,10 +6,12 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandler;
 import java.net.http.HttpResponse.PushPromiseHandler;
+import java.time.Duration;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
@@ -29,6 +31,15 @@ final class ServiceHttpClient extends WrappingClient {
     serviceOfHost =
         host ->
             new HttpService(delegate, queryOfHost.apply(host.toLowerCase(Locale.ROOT)), options);
+  }
+
+  static HttpClient defaultDelegate(Executor executor) {
+    return HttpClient.newBuilder()
+        // With HTTP/2, the JDK offers an upgrade, and uvicorn then drops the request's body.
+        .version(HttpClient.Version.HTTP_1_1)
+        .connectTimeout(Duration.ofSeconds(1))
+        .executor(executor)
+        .build();
   }
 
   @Override

@@ -16,7 +16,7 @@ import javax.net.ssl.SSLParameters;
 
 /** An HttpClient that has the settings of another. */
 abstract class WrappingClient extends HttpClient {
-  private final HttpClient delegate;
+  final HttpClient delegate;
 
   WrappingClient(HttpClient delegate) {
     this.delegate = delegate;

@@ -63,6 +63,16 @@ class CallsTest extends ClientFixture {
   }
 
   @Test
+  void offersNoUpgradeWithAQuery() throws IOException {
+    var http = client.httpClient(host -> Query.of("staging/" + host));
+    var response = http.sendAsync(request("POST").build(), BodyHandlers.ofString());
+    assertEquals("staging", member.resolve(member.backend(200)).getNamespace());
+    assertEquals("body 200", result(response).body());
+    assertEquals(HttpClient.Version.HTTP_1_1, http.version());
+    assertEquals(client.httpClient().connectTimeout(), http.connectTimeout());
+  }
+
+  @Test
   void opensStreamsOutsideOfTheCallersContext() {
     var ended = io.grpc.Context.ROOT.withCancellation();
     ended.close();
