@@ -86,8 +86,14 @@ final class SettingsImports {
     return client;
   }
 
-  void closeUnlessShared() {
-    if (!shared) {
+  /** Beans that depend on the shared client may still need it. Spring closes it after them. */
+  void close() {
+    followed.values().forEach(Settings::close);
+    closeUnlessShared();
+  }
+
+  private void closeUnlessShared() {
+    if (isUsed() && !shared) {
       client.close();
     }
   }

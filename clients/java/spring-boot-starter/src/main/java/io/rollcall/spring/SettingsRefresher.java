@@ -43,9 +43,7 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
 
   @Override
   public void close() {
-    // Beans that depend on the shared client may still need it. Spring closes it after them.
-    imports.followed().values().forEach(Settings::close);
-    imports.closeUnlessShared();
+    imports.close();
   }
 
   private synchronized void refresh(

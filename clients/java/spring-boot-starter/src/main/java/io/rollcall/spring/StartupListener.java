@@ -3,6 +3,7 @@ package io.rollcall.spring;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.context.event.ApplicationContextInitializedEvent;
 import org.springframework.boot.context.event.ApplicationEnvironmentPreparedEvent;
@@ -18,6 +19,8 @@ import org.springframework.util.ClassUtils;
 
 /** Prepares an application before it has beans. */
 final class StartupListener implements ApplicationListener<SpringApplicationEvent>, Ordered {
+  private static final String IMPORTS_BEAN = "rollcallSettingsImports";
+
   private SettingsImports imports;
   private Optional<String> versionWarning = Optional.empty();
 
@@ -41,10 +44,12 @@ final class StartupListener implements ApplicationListener<SpringApplicationEven
     } else if (event instanceof ApplicationContextInitializedEvent initialized) {
       versionWarning.ifPresent(Log::warn);
       if (imports.isUsed()) {
-        initialized
-            .getApplicationContext()
-            .getBeanFactory()
-            .registerSingleton("rollcallSettingsImports", imports);
+        var beans = initialized.getApplicationContext().getBeanFactory();
+        beans.registerSingleton(IMPORTS_BEAN, imports);
+        // A legacy refresh starts and closes a bootstrap context, which has no SettingsRefresher.
+        if (beans instanceof DefaultSingletonBeanRegistry registry) {
+          registry.registerDisposableBean(IMPORTS_BEAN, imports::close);
+        }
       }
     }
   }

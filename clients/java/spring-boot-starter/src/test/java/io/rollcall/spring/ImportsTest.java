@@ -7,6 +7,7 @@ import static io.rollcall.ScriptedMember.result;
 import static io.rollcall.ScriptedMember.snapshot;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.rollcall.RollcallException;
 import io.rollcall.v1.ConfigGrpc;
@@ -15,8 +16,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -60,6 +63,30 @@ class ImportsTest extends StarterFixture {
     seen.clear();
     serving(() -> until(() -> seen.contains("3")), "13");
     assertEquals(3, pool.size);
+  }
+
+  @Test
+  void closesTheImportsOfALegacyRefresh(@TempDir Path folder) throws IOException {
+    Files.writeString(
+        folder.resolve("bootstrap.properties"),
+        "spring.config.import=rollcall:shop\nrollcall.timeout=1m\nrollcall.servers=" + address);
+    var application =
+        application(
+            "spring.cloud.bootstrap.enabled=true",
+            "spring.cloud.bootstrap.location=" + folder.toUri());
+    context = serving(application::run, "1");
+    int ofApplication = watches.size();
+    Set<Thread> before = clientThreads();
+    serving(context.getBean(ContextRefresher.class)::refresh, "1");
+    assertTrue(watches.size() > ofApplication);
+    eventually(() -> before.containsAll(clientThreads()));
+    serving(() -> until(() -> context.getBean(Pool.class).size == 2), "2");
+  }
+
+  private static Set<Thread> clientThreads() {
+    return Thread.getAllStackTraces().keySet().stream()
+        .filter(thread -> "rollcall-loop".equals(thread.getName()))
+        .collect(Collectors.toSet());
   }
 
   @Test
