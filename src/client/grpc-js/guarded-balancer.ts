@@ -3,7 +3,7 @@ import { isErrorReason, reasonOfGrpcStatus } from '../../domain/balance/outcome.
 import type { MutualTls } from '../mutual-tls/mutual-tls.ts';
 import type { BalancerArguments, Grpc } from './grpc-module.ts';
 import { observedPicker, type ObservedService } from './observed-picker.ts';
-import { secureSubchannel } from './secure-subchannel.ts';
+import { problemOfMutualTls, secureSubchannel } from './secure-subchannel.ts';
 
 export const guardName = 'rollcall';
 
@@ -58,6 +58,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   #service: ObservedService | undefined;
   #isRoundRobin = false;
   #tls: MutualTls | undefined;
+  #tlsProblem = '';
 
   constructor(...[grpc, helper, ...rest]: BalancerArguments) {
     const { ChildLoadBalancerHandler, createChildChannelControlHelper } = grpc.experimental;
@@ -75,16 +76,18 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   }
 
   updateAddressList(...[endpoints, config, ...rest]: Parameters<Update>): boolean {
-    const { childPolicy, isRoundRobin, problem, service, tls } = (config as GuardConfig).guardOptions;
+    const { childPolicy, isRoundRobin, problem: noInstance, service, tls } = (config as GuardConfig).guardOptions;
     this.#service = service;
     this.#isRoundRobin = isRoundRobin;
     const { QueuePicker, selectLbConfigFromList, UnavailablePicker } = this.#grpc.experimental;
     if (tls !== this.#tls) {
       // Calls in flight continue, and new ones wait for the new connections.
       this.#tls = tls;
+      this.#tlsProblem = tls ? problemOfMutualTls(this.#grpc, this.#helper) : '';
       this.#child.destroy();
       this.#report(this.#grpc.connectivityState.CONNECTING, new QueuePicker(this), null);
     }
+    const problem = noInstance || this.#tlsProblem;
     const child = problem === '' ? selectLbConfigFromList([...childPolicy], true) : null;
     if (child !== null) {
       this.#child.updateAddressList(endpoints, child, ...rest);

@@ -1,3 +1,5 @@
+// All uses of the private parts of grpc-js.
+import { createSecureContext } from 'node:tls';
 import type { ChannelCredentials, experimental } from '@grpc/grpc-js';
 import { wrongIdentityCode } from '../../domain/call-failure.ts';
 import type { MutualTls } from '../mutual-tls/mutual-tls.ts';
@@ -15,8 +17,28 @@ interface Fields {
 const secured = new WeakSet<object>();
 
 /**
+ * Why {@link secureSubchannel} cannot work with this grpc-js; '': it can. Inspects a subchannel that never connects.
+ * @internal
+ */
+export function problemOfMutualTls(grpc: Grpc, helper: experimental.ChannelControlHelper): string {
+  const subchannel = helper.createSubchannel({ host: '127.0.0.1', port: 0 }, { 'grpc.enable_channelz': 0 });
+  subchannel.ref();
+  const { channelTarget, credentials, secureConnector } = subchannel.getRealSubchannel() as unknown as Partial<Fields>;
+  subchannel.unref();
+  const sample = grpc.credentials.createFromSecureContext(createSecureContext({ ca: [] }));
+  const isAsAssumed =
+    secureConnector === undefined
+      ? credentials !== undefined && 'connectionOptions' in sample
+      : channelTarget !== undefined && '_createSecureConnector' in sample;
+  return isAsAssumed
+    ? ''
+    : 'the service needs mutual TLS, but this @grpc/grpc-js has other private fields than Rollcall expects; ' +
+        'install a version from 1.10 to 1.14, or connect with `pick()`';
+}
+
+/**
  * Creates a subchannel with mutual TLS, whatever credentials its channel has. grpc-js has no interface with which a
- * balancer can choose them, so this replaces them before the first connection.
+ * balancer can choose them, so this replaces them before the first connection. Check {@link problemOfMutualTls} first.
  * @internal
  */
 export function secureSubchannel(
@@ -43,11 +65,11 @@ export function secureSubchannel(
     const callCredentials = fields.secureConnector.getCallCredentials();
     fields.secureConnector.destroy();
     fields.secureConnector = credentials._createSecureConnector(fields.channelTarget, options, callCredentials);
-  } else if (fields.credentials !== undefined) {
+  } else {
     // Older versions drop `rejectUnauthorized`, so NODE_TLS_REJECT_UNAUTHORIZED would turn the checks off.
-    Object.assign((credentials as { connectionOptions?: object }).connectionOptions ?? {}, { rejectUnauthorized });
+    Object.assign((credentials as unknown as { connectionOptions: object }).connectionOptions, { rejectUnauthorized });
     fields.credentials = credentials;
-  } else throw new Error('Rollcall cannot use TLS with this version of @grpc/grpc-js; install one from 1.10 to 1.14');
+  }
   secured.add(fields);
   return subchannel;
 }

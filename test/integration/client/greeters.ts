@@ -60,8 +60,12 @@ export class Greeter {
 
 /** Mimics a generated client. */
 export class GreeterClient extends grpc.Client {
-  constructor(target: string, options: grpc.ClientOptions = {}) {
-    super(target, grpc.credentials.createInsecure(), options);
+  constructor(
+    target: string,
+    options: grpc.ClientOptions = {},
+    credentials: grpc.ChannelCredentials = grpc.credentials.createInsecure(),
+  ) {
+    super(target, credentials, options);
     cleanUp(() => this.close());
   }
 

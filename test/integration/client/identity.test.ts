@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import type { SecureContext } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
 import { Agent } from 'undici';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -147,6 +148,39 @@ it('keeps TLS after a redirect to the service, and rejects a dispatcher', async 
     expect(await (await client.fetch('web', '/moved', { headers: { to } })).text()).toBe('hello');
   }
   await expect(client.fetch('web', '/', { dispatcher: new Agent() as never })).rejects.toThrow('dispatcher: cannot');
+  expect([...relay.senders]).toEqual([idOf('shop')]);
+});
+
+it('fails only the calls with mutual TLS if grpc-js has other private fields', async () => {
+  const { identity, member, relay } = await scene('grpc');
+  const client = newClient({ servers: member.address, clock, ...identity });
+  const unknown = { ...grpc, credentials: { ...grpc.credentials, createFromSecureContext: () => ({}) } };
+  register(unknown, client);
+  const channel = new GreeterClient('rollcall:///web');
+  await expect(channel.hello()).rejects.toThrow(
+    'UNAVAILABLE: the service needs mutual TLS, but this @grpc/grpc-js has',
+  );
+  expect(relay.senders.size).toBe(0);
+  await member.set({ mode: 'open' });
+  await expect.poll(() => channel.hello()).toBe('hello');
+});
+
+it('connects to a pick with the public credentials of grpc-js', async () => {
+  const { caller, relay } = await scene('grpc');
+  const { client } = caller();
+  const call = async (service: string): Promise<string> => {
+    const resolver = client.resolver(service);
+    await resolver.ready();
+    const { address, port, tls } = resolver.pick();
+    const credentials = grpc.credentials.createFromSecureContext(
+      tls?.secureContext as SecureContext,
+      tls as grpc.VerifyOptions,
+    );
+    const options = { 'grpc.ssl_target_name_override': tls?.servername ?? '' };
+    return new GreeterClient(`${address}:${port}`, options, credentials).hello();
+  };
+  expect(await call('web')).toBe('hello');
+  await expect(call('pay')).rejects.toThrow(`but pay has the identity ${idOf('pay')}`);
   expect([...relay.senders]).toEqual([idOf('shop')]);
 });
 
