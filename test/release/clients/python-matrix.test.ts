@@ -25,6 +25,7 @@ const servers = {
   'Django, gevent': `${configured} --worker-class gevent django_app`,
   'Django, preloaded gevent': `PATCH_EARLY=1 ${configured} --worker-class gevent --preload django_app`,
   'Django, uWSGI': `${wrapper} ${uwsgi} --module django_app`,
+  'Django, uvicorn': 'uvicorn --port $PORT django_asgi:application',
   'Starlette, uvicorn workers': `${gunicorn} --worker-class uvicorn_worker.UvicornWorker asgi_app`,
 };
 
