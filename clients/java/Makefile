@@ -40,9 +40,9 @@ programs:
 matrix:
 	$(MVN) -Pmatrix -DskipTests package
 
-# Secure calls with each client and version of Spring.
+# Secure calls with each client and version of Spring, and a start from the ahead-of-time build.
 check-matrix:
-	$(MVN) -Pmatrix -Dtest='matrix.*Test' -Dsurefire.failIfNoSpecifiedTests=false package
+	$(MVN) -Pmatrix -Dtest='matrix.*Test,PrivateFieldTest' -Dsurefire.failIfNoSpecifiedTests=false package
 
 # The application of test/release/mesh/tracing.test.ts, the Java agent and Zipkin.
 tracing:

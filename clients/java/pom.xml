@@ -117,6 +117,7 @@
           <additionalSourceDirectories>
             <directory>${project.basedir}/../client/src</directory>
             <directory>${project.basedir}/../matrix/admin/src</directory>
+            <directory>${project.basedir}/../matrix/aot/src</directory>
             <directory>${project.basedir}/../matrix/gateway/src</directory>
             <directory>${project.basedir}/../matrix/mvc/src</directory>
             <directory>${project.basedir}/../matrix/proxy/src</directory>

@@ -12,6 +12,7 @@
 
   <modules>
     <module>admin</module>
+    <module>aot</module>
     <module>gateway</module>
     <module>mvc</module>
     <module>proxy</module>
@@ -58,6 +59,13 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>io.rollcall</groupId>
+      <artifactId>rollcall-spring-boot-starter</artifactId>
+      <version>${project.version}</version>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <scope>test</scope>
@@ -70,6 +78,14 @@
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
+      </plugin>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <dependenciesToScan>
+            <dependency>io.rollcall:rollcall-spring-boot-starter:test-jar:tests</dependency>
+          </dependenciesToScan>
+        </configuration>
       </plugin>
     </plugins>
   </build>

@@ -151,6 +151,22 @@
           </execution>
         </executions>
       </plugin>
+      <!-- The matrix runs PrivateFieldTest with each version of Spring. -->
+      <plugin>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <goals>
+              <goal>test-jar</goal>
+            </goals>
+            <configuration>
+              <includes>
+                <include>**/PrivateFieldTest*</include>
+              </includes>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <!-- The gateway would configure itself in every test. The matrix runs a real one. -->
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>

@@ -5,12 +5,16 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import feign.Client;
+import feign.Request;
+import feign.Request.HttpMethod;
 import io.rollcall.CallerContract;
 import java.net.ConnectException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -137,6 +141,19 @@ class SecureMvcTest extends CallerContract {
   void sendsNothingToTheNameOfAServiceWhoseInstancesAreFiltered() throws Exception {
     var filtering = run(new SpringApplicationBuilder(App.class, FilteringApp.class));
     assertUnsent(filtering, service("web", identities.instance("web")));
+  }
+
+  /** The starter leaves Feign's balancer like this if it lacks the expected private field. */
+  @Test
+  void sendsNothingToTheNameOfAnEmptyServiceWithAnUnchangedBalancer() {
+    String url = url(service("web"), "/").toString();
+    var request = Request.create(HttpMethod.GET, url, Map.of(), Request.Body.empty(), null);
+    var balancer = full.getBean(Client.class);
+    var error =
+        assertThrows(
+            RuntimeException.class,
+            () -> answering(() -> balancer.execute(request, new Request.Options())));
+    assertTrue(error.getMessage().contains("needs mutual TLS"), error.getMessage());
   }
 
   private void assertUnsent(ConfigurableApplicationContext context, String service) {

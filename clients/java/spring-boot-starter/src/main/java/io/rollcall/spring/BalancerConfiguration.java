@@ -20,11 +20,16 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Fallback;
 import org.springframework.core.env.Environment;
 
-/** Selects the load balancer. Spring creates a child context with this class for each service. */
-class BalancerConfiguration {
+/**
+ * Selects the load balancer. Spring creates a child context with this class for each service.
+ * Public only for the code that Spring generates ahead of time.
+ */
+public class BalancerConfiguration {
   /** Rollcall does their job, and they would lose its routes. */
   private static final Set<String> REPLACED_POLICIES =
       Set.of("zone-preference", "weighted", "health-check", "subset");
+
+  BalancerConfiguration() {}
 
   @Bean
   @Fallback

@@ -130,10 +130,8 @@ final class GatewayMvcRetries extends ProxyExchangeHandlerFunction {
     return call.transport(
         proxy,
         tls ->
-            Internals.with(
-                proxy,
-                "proxyExchange",
-                (Object given) -> secured(given, new SecureRequests(call.service(), tls))));
+            PrivateField.PROXY_EXCHANGE.with(
+                proxy, (Object given) -> secured(given, new SecureRequests(call.service(), tls))));
   }
 
   private static Object secured(Object exchange, SecureRequests secure) {
@@ -143,13 +141,12 @@ final class GatewayMvcRetries extends ProxyExchangeHandlerFunction {
     if (exchange.getClass() != RestClientProxyExchange.class) {
       throw TlsGuard.unsupported(secure.service(), "this " + exchange.getClass().getName());
     }
-    return Internals.with(
+    return PrivateField.REST_CLIENT.with(
         exchange,
-        "restClient",
         (Object client) -> {
-          Object copy = Internals.with(client, "clientRequestFactory", secure::factory);
+          Object copy = PrivateField.CLIENT_REQUEST_FACTORY.with(client, secure::factory);
           // The original caches its factory there.
-          Internals.set(copy, "interceptingRequestFactory", null);
+          PrivateField.INTERCEPTING_REQUEST_FACTORY.set(copy, null);
           return copy;
         });
   }

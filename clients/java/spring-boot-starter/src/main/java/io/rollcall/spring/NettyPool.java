@@ -11,8 +11,6 @@ import reactor.netty.resources.ConnectionProvider;
  * would keep a pool for each version forever.
  */
 final class NettyPool {
-  private static final String FIELD = "connectionProvider";
-
   /** Null if the application's provider cannot be copied, like the one without a pool. */
   private final ConnectionProvider provider;
 
@@ -26,13 +24,15 @@ final class NettyPool {
     var settings = like.mutate();
     provider = settings == null ? null : settings.build();
     wrapper =
-        provider == null ? null : Internals.get(HttpClient.create(provider).configuration(), FIELD);
+        provider == null
+            ? null
+            : PrivateField.CONNECTION_PROVIDER.get(HttpClient.create(provider).configuration());
   }
 
   /** Changes the client, which must be a copy. */
   void install(HttpClient copy) {
     if (wrapper != null) {
-      Internals.set(copy.configuration(), FIELD, wrapper);
+      PrivateField.CONNECTION_PROVIDER.set(copy.configuration(), wrapper);
     }
   }
 

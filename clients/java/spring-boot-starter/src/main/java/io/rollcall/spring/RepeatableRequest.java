@@ -11,8 +11,6 @@ import org.springframework.http.HttpHeaders;
 
 /** Lets each attempt pass the interceptors after the load balancer's as if it were the first. */
 final class RepeatableRequest<T> {
-  private static final String DATA = "clientHttpRequestData";
-
   private final HttpRequestLoadBalancerRequest<T> request;
   private final Map<String, List<String>> headers;
 
@@ -28,22 +26,20 @@ final class RepeatableRequest<T> {
       present.clear();
       headers.forEach(present::addAll);
     }
-    Object execution = fieldOf(fieldOf(request, DATA), "execution");
+    // A call without mutual TLS must not fail because Spring has changed.
+    Object execution =
+        PrivateField.EXECUTION.getOrNull(PrivateField.REQUEST_DATA.getOrNull(request));
     // Spring 6 walks the interceptors with one iterator, which an attempt would use up.
-    if (!(fieldOf(execution, "iterator") instanceof Iterator<?> iterator) || !iterator.hasNext()) {
+    if (!(PrivateField.ITERATOR.getOrNull(execution) instanceof Iterator<?> iterator)
+        || !iterator.hasNext()) {
       return request;
     }
     List<Object> later = new ArrayList<>();
     iterator.forEachRemaining(later::add);
-    Internals.set(execution, "iterator", later.iterator());
-    Object own = Internals.with(execution, "iterator", (Object shared) -> later.iterator());
-    return Internals.with(
-        request, DATA, (Object data) -> Internals.with(data, "execution", (Object shared) -> own));
-  }
-
-  /** Null if there is none: a call must not fail because Spring has changed. */
-  private static Object fieldOf(Object owner, String name) {
-    return owner != null && Internals.has(owner, name) ? Internals.get(owner, name) : null;
+    PrivateField.ITERATOR.set(execution, later.iterator());
+    Object own = PrivateField.ITERATOR.with(execution, (Object shared) -> later.iterator());
+    return PrivateField.REQUEST_DATA.with(
+        request, (Object data) -> PrivateField.EXECUTION.with(data, (Object shared) -> own));
   }
 
   private static Map<String, List<String>> copyOf(HttpHeaders headers) {

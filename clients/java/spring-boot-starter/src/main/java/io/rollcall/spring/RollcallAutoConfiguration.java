@@ -73,11 +73,11 @@ public class RollcallAutoConfiguration {
             .ifPresent(tracer -> clients.forEach(client -> client.traceWith(tracer)));
   }
 
+  /** It has no condition, since an ahead-of-time build would evaluate that without the imports. */
   @Bean
-  @ConditionalOnBean(SettingsImports.class)
   SettingsRefresher rollcallSettingsRefresher(
-      SettingsImports imports, ConfigurableApplicationContext context) {
-    return new SettingsRefresher(imports, context);
+      ObjectProvider<SettingsImports> imports, ConfigurableApplicationContext context) {
+    return new SettingsRefresher(imports.getIfAvailable(SettingsImports::new), context);
   }
 
   /** A subclass stays, as others may inject it by type. */
@@ -107,7 +107,13 @@ public class RollcallAutoConfiguration {
 
     @Bean
     RollcallDiscoveryClient rollcallDiscoveryClient(
-        RollcallClient client, ServiceQueries queries, Catalog catalog) {
+        RollcallClient client,
+        ServiceQueries queries,
+        Catalog catalog,
+        RollcallProperties properties) {
+      if (properties.identity() != null) {
+        PrivateField.check();
+      }
       return new RollcallDiscoveryClient(client, queries, catalog);
     }
 

@@ -50,9 +50,9 @@ final class SecureApache implements HttpClientConnectionManager {
   }
 
   /** Returns a copy of the owner, whose client in that field uses these connections. */
-  <T> T within(T owner, String field) {
-    return Internals.with(
-        owner, field, (Object client) -> Internals.with(client, "connManager", this::replacing));
+  <T> T within(T owner, PrivateField client) {
+    return client.with(
+        owner, (Object given) -> PrivateField.CONNECTION_MANAGER.with(given, this::replacing));
   }
 
   @Override
@@ -121,20 +121,17 @@ final class SecureApache implements HttpClientConnectionManager {
         // Only a lax pool has no total limit.
         .setPoolConcurrencyPolicy(
             like.getMaxTotal() == 0 ? PoolConcurrencyPolicy.LAX : PoolConcurrencyPolicy.STRICT)
-        .setConnPoolPolicy(settingOf(Internals.get(like, "pool"), "policy"))
-        .setDnsResolver(settingOf(Internals.get(like, "connectionOperator"), "dnsResolver"))
+        // Some kinds of pools and operators lack these two. Null selects the default.
+        .setConnPoolPolicy(PrivateField.POLICY.getOrNull(PrivateField.POOL.get(like)))
+        .setDnsResolver(
+            PrivateField.DNS_RESOLVER.getOrNull(PrivateField.CONNECTION_OPERATOR.get(like)))
         .setMaxConnTotal(like.getMaxTotal())
         .setMaxConnPerRoute(like.getDefaultMaxPerRoute())
-        .setSocketConfigResolver(Internals.get(like, "socketConfigResolver"))
-        .setConnectionConfigResolver(Internals.get(like, "connectionConfigResolver"))
+        .setSocketConfigResolver(PrivateField.SOCKET_CONFIG_RESOLVER.get(like))
+        .setConnectionConfigResolver(PrivateField.CONNECTION_CONFIG_RESOLVER.get(like))
         .setTlsSocketStrategy(
             (socket, host, port, attachment, call) -> handshake(socket, port, context, name))
         .build();
-  }
-
-  /** Returns null, which selects the default, if this kind of owner has no such setting. */
-  private static <V> V settingOf(Object owner, String name) {
-    return Internals.has(owner, name) ? Internals.get(owner, name) : null;
   }
 
   private static SSLSocket handshake(Socket socket, int port, SSLContext context, String name)

@@ -29,16 +29,16 @@ record SecureExchanges(String service, CallTls tls) {
 
   /** Keeps the filters that follow the load balancer's. */
   private ExchangeFunction exchange(ExchangeFunction given) {
-    if (Internals.isLambdaOf(ExchangeFilterFunction.class, given)) {
-      return Internals.captured(given, ExchangeFilterFunction.class)
-          .apply(exchange(Internals.captured(given, ExchangeFunction.class)));
+    if (PrivateField.isLambdaOf(ExchangeFilterFunction.class, given)) {
+      return PrivateField.captured(given, ExchangeFilterFunction.class)
+          .apply(exchange(PrivateField.captured(given, ExchangeFunction.class)));
     }
-    return Internals.with(given, "connector", this::connector);
+    return PrivateField.CONNECTOR.with(given, this::connector);
   }
 
   private ClientHttpConnector connector(ClientHttpConnector given) {
     if (given.getClass() == JdkClientHttpConnector.class) {
-      return Internals.with(given, "httpClient", tls::httpClient);
+      return PrivateField.HTTP_CLIENT.with(given, tls::httpClient);
     }
     if (given.getClass() == ReactorClientHttpConnector.class) {
       return (method, uri, body) -> SecureNetty.within(given, tls, uri).connect(method, uri, body);

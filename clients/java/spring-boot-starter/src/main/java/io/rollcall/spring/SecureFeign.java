@@ -49,10 +49,10 @@ public final class SecureFeign implements Capability, Ordered {
 
   @Override
   public Client enrich(Client client) {
-    if (!BALANCERS.contains(client.getClass().getName()) || !Internals.has(client, "delegate")) {
+    if (!BALANCERS.contains(client.getClass().getName()) || !PrivateField.DELEGATE.isIn(client)) {
       return client;
     }
-    Client balancer = Internals.with(client, "delegate", this::switching);
+    Client balancer = PrivateField.DELEGATE.with(client, this::switching);
     return (request, options) ->
         SecureCall.during(
             new SecureCall(URI.create(request.url()).getHost()),
@@ -80,7 +80,8 @@ public final class SecureFeign implements Capability, Ordered {
   private static Client secured(Client given, String service, CallTls tls, Request addressed) {
     String type = given.getClass().getName();
     if ("feign.hc5.ApacheHttp5Client".equals(type)) {
-      return new SecureApache(service, tls, URI.create(addressed.url())).within(given, "client");
+      return new SecureApache(service, tls, URI.create(addressed.url()))
+          .within(given, PrivateField.CLIENT);
     }
     if (!DEFAULTS.contains(type)) {
       throw TlsGuard.unsupported(service, "this " + type);

@@ -63,9 +63,8 @@ final class SecureGateway implements GlobalFilter, Ordered {
   }
 
   private GlobalFilter forSockets(String service, CallTls tls, URI url) {
-    return Internals.with(
+    return PrivateField.WEB_SOCKET_CLIENT.with(
         stock(sockets, WebsocketRoutingFilter.class, service),
-        "webSocketClient",
         (Object client) -> {
           if (client.getClass() != ReactorNettyWebSocketClient.class) {
             throw TlsGuard.unsupported(service, "this " + client.getClass().getName());

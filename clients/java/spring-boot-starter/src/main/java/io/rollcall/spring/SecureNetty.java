@@ -48,7 +48,7 @@ record SecureNetty(
     if (owner instanceof Lifecycle lifecycle && !lifecycle.isRunning()) {
       lifecycle.start();
     }
-    return Internals.with(owner, "httpClient", (HttpClient given) -> client(given, tls, url));
+    return PrivateField.HTTP_CLIENT.with(owner, (HttpClient given) -> client(given, tls, url));
   }
 
   private static HttpClient client(HttpClient given, CallTls tls, URI url) {
@@ -74,7 +74,7 @@ record SecureNetty(
                             error -> redirected.get() && Failures.isUnsentWithTls(error),
                             Failures::afterRedirect));
     // The method of that name would give each call another hash, and so its own pool.
-    Internals.set(copy.configuration(), "doOnChannelInit", step);
+    PrivateField.CHANNEL_INITIALIZER.set(copy.configuration(), step);
     pool.install(copy);
     return copy;
   }

@@ -23,19 +23,12 @@ import org.springframework.http.client.SimpleClientHttpRequestFactory;
 record SecureRequests(String service, CallTls tls) {
   private static final Map<List<Object>, HttpClient> TEMPLATES = new ConcurrentHashMap<>();
 
-  /** It adds only TLS settings, and a switch for redirects. */
-  private static final String SIMPLE_OF_BOOT =
-      "org.springframework.boot.http.client.SimpleClientHttpRequestFactoryBuilder"
-          + "$SimpleClientHttpsRequestFactory";
-
   <T> LoadBalancerRequest<T> request(LoadBalancerRequest<T> given) {
     if (given instanceof LoadBalancerRequestAdapter) {
-      return Internals.with(given, "delegate", (LoadBalancerRequest<T> inner) -> request(inner));
+      return PrivateField.DELEGATE.with(given, (LoadBalancerRequest<T> inner) -> request(inner));
     }
-    return Internals.with(
-        given,
-        "clientHttpRequestData",
-        (Object data) -> Internals.with(data, "execution", this::execution));
+    return PrivateField.REQUEST_DATA.with(
+        given, (Object data) -> PrivateField.EXECUTION.with(data, this::execution));
   }
 
   ClientHttpRequestFactory factory(ClientHttpRequestFactory given) {
@@ -45,25 +38,25 @@ record SecureRequests(String service, CallTls tls) {
       return withFactory(given);
     }
     if (type == JdkClientHttpRequestFactory.class) {
-      return Internals.with(given, "httpClient", tls::httpClient);
+      return PrivateField.HTTP_CLIENT.with(given, tls::httpClient);
     }
     if (type == HttpComponentsClientHttpRequestFactory.class) {
       return (uri, method) ->
           new SecureApache(service, tls, uri)
-              .within(given, "httpClient")
+              .within(given, PrivateField.HTTP_CLIENT)
               .createRequest(uri, method);
     }
     if (type == ReactorClientHttpRequestFactory.class) {
       return (uri, method) -> SecureNetty.within(given, tls, uri).createRequest(uri, method);
     }
-    boolean isOfBoot = SIMPLE_OF_BOOT.equals(type.getName());
+    boolean isOfBoot = PrivateField.isSimpleFactoryOfBoot(type);
     if ((isOfBoot || type == SimpleClientHttpRequestFactory.class)
-        && Internals.get(given, "proxy") == null) {
+        && PrivateField.PROXY.get(given) == null) {
       Object redirects =
-          isOfBoot ? Internals.get(Internals.get(given, "settings"), "redirects") : null;
+          isOfBoot ? PrivateField.REDIRECTS.get(PrivateField.SETTINGS.get(given)) : null;
       boolean follows = !"DONT_FOLLOW".equals(String.valueOf(redirects));
-      int connectMs = Internals.get(given, "connectTimeout");
-      int readMs = Internals.get(given, "readTimeout");
+      int connectMs = PrivateField.CONNECT_TIMEOUT.get(given);
+      int readMs = PrivateField.READ_TIMEOUT.get(given);
       return (uri, method) ->
           forUrlConnection(connectMs, readMs, follows && HttpMethod.GET.equals(method))
               .createRequest(uri, method);
@@ -95,18 +88,18 @@ record SecureRequests(String service, CallTls tls) {
 
   /** Keeps the interceptors that follow the load balancer's. */
   private ClientHttpRequestExecution execution(ClientHttpRequestExecution given) {
-    if (Internals.isLambdaOf(ClientHttpRequestInterceptor.class, given)) {
-      var later = Internals.captured(given, ClientHttpRequestInterceptor.class);
-      var rest = execution(Internals.captured(given, ClientHttpRequestExecution.class));
+    if (PrivateField.isLambdaOf(ClientHttpRequestInterceptor.class, given)) {
+      var later = PrivateField.captured(given, ClientHttpRequestInterceptor.class);
+      var rest = execution(PrivateField.captured(given, ClientHttpRequestExecution.class));
       return (request, body) -> later.intercept(request, body, rest);
     }
     // Spring 6 keeps the factory in the enclosing request.
-    return Internals.has(given, "requestFactory")
+    return PrivateField.REQUEST_FACTORY.isIn(given)
         ? withFactory(given)
-        : Internals.with(given, "this$0", (Object request) -> withFactory(request));
+        : PrivateField.ENCLOSING_REQUEST.with(given, (Object request) -> withFactory(request));
   }
 
   <T> T withFactory(T owner) {
-    return Internals.with(owner, "requestFactory", this::factory);
+    return PrivateField.REQUEST_FACTORY.with(owner, this::factory);
   }
 }

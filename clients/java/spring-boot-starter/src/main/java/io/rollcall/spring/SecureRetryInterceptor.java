@@ -20,8 +20,7 @@ final class SecureRetryInterceptor extends RetryLoadBalancerInterceptor {
 
   /** Another LoadBalancerClient would send the request without TLS. */
   static RetryLoadBalancerInterceptor around(RetryLoadBalancerInterceptor retries) {
-    return Internals.has(retries, "loadBalancer")
-            && Internals.get(retries, "loadBalancer") instanceof RetryingLoadBalancerClient
+    return PrivateField.LOAD_BALANCER.getOrNull(retries) instanceof RetryingLoadBalancerClient
         ? new SecureRetryInterceptor(retries)
         : retries;
   }

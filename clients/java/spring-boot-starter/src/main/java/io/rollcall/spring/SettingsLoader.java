@@ -8,6 +8,7 @@ import org.springframework.boot.context.config.ConfigDataLoader;
 import org.springframework.boot.context.config.ConfigDataLoaderContext;
 import org.springframework.boot.context.config.ConfigDataResourceNotFoundException;
 import org.springframework.boot.logging.DeferredLogFactory;
+import org.springframework.context.aot.AbstractAotProcessor;
 
 /** Loads the settings of one prefix as a property source. */
 final class SettingsLoader implements ConfigDataLoader<SettingsResource> {
@@ -20,7 +21,8 @@ final class SettingsLoader implements ConfigDataLoader<SettingsResource> {
   @Override
   public ConfigData load(ConfigDataLoaderContext context, SettingsResource resource) {
     SettingsLocation location = resource.location;
-    if (!location.properties.enabled()) {
+    // An ahead-of-time build must need no member, and must not freeze its settings.
+    if (!location.properties.enabled() || Boolean.getBoolean(AbstractAotProcessor.AOT_PROCESSING)) {
       return ConfigData.EMPTY;
     }
     if (location.skipped) {

@@ -81,6 +81,13 @@ final class TlsGuard implements LoadBalancerLifecycle<Object, Object, ServiceIns
     }
   }
 
+  /** With Spring Retry and no instance, Feign would go on to call the service's name. */
   @Override
-  public void onComplete(CompletionContext<Object, ServiceInstance, Object> completion) {}
+  public void onComplete(CompletionContext<Object, ServiceInstance, Object> completion) {
+    if (completion.status() == CompletionContext.Status.DISCARD
+        && SecureCall.of(completion.getLoadBalancerRequest(), service).isEmpty()
+        && discovery.needsTls(service)) {
+      throw unsupported(service, "this client");
+    }
+  }
 }

@@ -159,7 +159,7 @@ class TransportsTest extends CallerContract {
 
     var tls = context.getBean(RollcallClient.class).heldTls(Query.of(web)).orElseThrow();
     var secure = new SecureApache(web, tls, url("127.0.0.1:1", "/"));
-    secure.within(factory, "httpClient");
+    secure.within(factory, PrivateField.HTTP_CLIENT);
     var route = new HttpRoute(new HttpHost("127.0.0.1", 1));
     // A lease does not connect. A strict pool would allow 25.
     for (int count = 0; count < 30; count++) {
