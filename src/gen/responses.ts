@@ -242,6 +242,7 @@ export interface FollowResponse {
   readonly excluded: readonly string[];
   readonly warmUpMs: number;
   readonly rule: CallerRule | undefined;
+  readonly drained: DrainedInstances | undefined;
 }
 
 export function writeFollowResponse(writer: WireWriter, message: FollowResponse): void {
@@ -257,6 +258,7 @@ export function writeFollowResponse(writer: WireWriter, message: FollowResponse)
   for (const item of message.excluded) writer.stringPresent(10, item);
   writer.uint(11, Math.ceil(message.warmUpMs));
   if (message.rule !== undefined) { writeCallerRule(writer.beginMessage(12), message.rule); writer.endMessage(); }
+  if (message.drained !== undefined) { writeDrainedInstances(writer.beginMessage(13), message.drained); writer.endMessage(); }
 }
 
 export interface ExplainResponse {
@@ -1249,6 +1251,16 @@ export function writeCallerRule(writer: WireWriter, message: CallerRule): void {
   for (const item of message.callers) writer.stringPresent(3, item);
   writer.string(4, message.serverName);
   writer.string(5, message.clusterId);
+}
+
+export interface DrainedInstances {
+  readonly ids: readonly string[];
+  readonly tooMany: boolean;
+}
+
+export function writeDrainedInstances(writer: WireWriter, message: DrainedInstances): void {
+  for (const item of message.ids) writer.stringPresent(1, item);
+  writer.bool(2, message.tooMany);
 }
 
 export interface InstanceReport {

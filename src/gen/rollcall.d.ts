@@ -19719,6 +19719,9 @@ export namespace rollcall {
             /** FollowResponse rule. */
             rule?: (rollcall.v1.CallerRule.$Properties|null);
 
+            /** FollowResponse drained. */
+            drained?: (rollcall.v1.DrainedInstances.$Properties|null);
+
             /**
              * Creates a new FollowResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -19787,12 +19790,86 @@ export namespace rollcall {
                 /** FollowResponse rule */
                 rule?: (rollcall.v1.CallerRule.$Properties|null);
 
+                /** FollowResponse drained */
+                drained?: (rollcall.v1.DrainedInstances.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a FollowResponse. */
             type $Shape = rollcall.v1.FollowResponse.$Properties;
+        }
+
+        /**
+         * Properties of a DrainedInstances.
+         * @deprecated Use rollcall.v1.DrainedInstances.$Properties instead.
+         */
+        interface IDrainedInstances extends rollcall.v1.DrainedInstances.$Properties {
+        }
+
+        /** Represents a DrainedInstances. */
+        class DrainedInstances {
+
+            /**
+             * Constructs a new DrainedInstances.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.DrainedInstances.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** DrainedInstances ids. */
+            ids: string[];
+
+            /** DrainedInstances tooMany. */
+            tooMany: boolean;
+
+            /**
+             * Creates a new DrainedInstances instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns DrainedInstances instance
+             */
+            static create(properties: rollcall.v1.DrainedInstances.$Shape): rollcall.v1.DrainedInstances & rollcall.v1.DrainedInstances.$Shape;
+            static create(properties?: rollcall.v1.DrainedInstances.$Properties): rollcall.v1.DrainedInstances;
+
+            /**
+             * Encodes the specified DrainedInstances message. Does not implicitly {@link rollcall.v1.DrainedInstances.verify|verify} messages.
+             * @param message DrainedInstances message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.DrainedInstances.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a DrainedInstances message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.DrainedInstances & rollcall.v1.DrainedInstances.$Shape} DrainedInstances
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.DrainedInstances & rollcall.v1.DrainedInstances.$Shape;
+        }
+
+        namespace DrainedInstances {
+
+            /** Properties of a DrainedInstances. */
+            interface $Properties {
+
+                /** DrainedInstances ids */
+                ids?: (string[]|null);
+
+                /** DrainedInstances tooMany */
+                tooMany?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a DrainedInstances. */
+            type $Shape = rollcall.v1.DrainedInstances.$Properties;
         }
 
         /** CallerMode enum. */

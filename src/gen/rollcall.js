@@ -28195,6 +28195,7 @@ export const rollcall = $root.rollcall = (() => {
             FollowResponse.prototype.excluded = $util.emptyArray;
             FollowResponse.prototype.warmUpMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             FollowResponse.prototype.rule = null;
+            FollowResponse.prototype.drained = null;
 
             FollowResponse.create = function(properties) {
                 return new FollowResponse(properties);
@@ -28234,6 +28235,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(88).uint64(message.warmUpMs);
                 if (message.rule != null && $Object.hasOwnProperty.call(message, "rule"))
                     $root.rollcall.v1.CallerRule.encode(message.rule, writer.uint32(98).fork(), _depth + 1).ldelim();
+                if (message.drained != null && $Object.hasOwnProperty.call(message, "drained"))
+                    $root.rollcall.v1.DrainedInstances.encode(message.drained, writer.uint32(106).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -28366,6 +28369,12 @@ export const rollcall = $root.rollcall = (() => {
                             message.rule = $root.rollcall.v1.CallerRule.decode(reader, reader.size(), $undefined, _depth + 1, message.rule);
                             continue;
                         }
+                    case 13: {
+                            if (wireType !== 2)
+                                break;
+                            message.drained = $root.rollcall.v1.DrainedInstances.decode(reader, reader.size(), $undefined, _depth + 1, message.drained);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -28384,6 +28393,105 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return FollowResponse;
+        });
+
+        $late(v1, 'DrainedInstances', function() {
+
+            const DrainedInstances = function (properties) {
+                this.ids = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            DrainedInstances.prototype.ids = $util.emptyArray;
+            DrainedInstances.prototype.tooMany = false;
+
+            DrainedInstances.create = function(properties) {
+                return new DrainedInstances(properties);
+            };
+
+            DrainedInstances.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.ids != null && message.ids.length)
+                    for (let i = 0; i < message.ids.length; ++i)
+                        writer.uint32(10).string(message.ids[i]);
+                if (message.tooMany != null && $Object.hasOwnProperty.call(message, "tooMany") && message.tooMany !== false)
+                    writer.uint32(16).bool(message.tooMany);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            DrainedInstances.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.DrainedInstances();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.ids && message.ids.length))
+                                message.ids = [];
+                            message.ids.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.tooMany = value;
+                            else
+                                delete message.tooMany;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return DrainedInstances;
         });
 
         $late(v1, 'CallerMode', function() {

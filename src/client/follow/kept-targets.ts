@@ -8,6 +8,11 @@ import type { RoutedEndpoint, RoutingAnswer } from './routing-answer.ts';
 /** No check or drain reaches kept targets. While all fail, they retain this part of their shares, to show a recovery. */
 const trialShare = 0.1;
 
+interface KeptTarget extends RoutedEndpoint {
+  /** Set if `id` was changed to keep it unique. */
+  readonly originalId?: string;
+}
+
 /**
  * After a change of the cluster id, keeps the targets that the new cluster does not know: a restored or empty cluster
  * knows less than its callers. Each keeps its share, and the new answer divides the rest.
@@ -20,7 +25,7 @@ export class KeptTargets {
   readonly #selectsRole: boolean;
   readonly #failing = new Set<string>();
   #last: RoutingAnswer | undefined;
-  #kept: readonly RoutedEndpoint[] = [];
+  #kept: readonly KeptTarget[] = [];
   /** The sum of the shares of priority 0 before the change. */
   #total = 0;
   #timer: Timer | undefined;
@@ -41,16 +46,19 @@ export class KeptTargets {
   update(answer: RoutingAnswer): void {
     if (this.#last?.failsOpen && this.#last.clusterId !== answer.clusterId) this.#keep();
     this.#last = answer;
-    if (!answer.failsOpen || (this.#selectsRole && answer.targets.length > 0)) this.#kept = [];
+    if (!answer.failsOpen || answer.drained?.tooMany || (this.#selectsRole && answer.targets.length > 0))
+      this.#kept = [];
     if (this.#kept.length === 0) return;
     const addresses = new Set(answer.targets.map(addressKeyOf));
     const ids = new Set(answer.targets.map(({ id }) => id));
-    const isDrained = (id: string): boolean => answer.excluded.some((line) => line.startsWith(`${id}: drain`));
+    const drained = new Set(answer.drained?.ids);
     this.#kept = this.#kept
-      .filter((target) => !addresses.has(addressKeyOf(target)) && !isDrained(target.id))
+      .filter((target) => !addresses.has(addressKeyOf(target)) && !drained.has(target.originalId ?? target.id))
       // A backup may have the same id at a former address.
       .map((target) =>
-        ids.has(target.id) ? { ...target, id: `${target.id}@${target.address}:${target.port}` } : target,
+        ids.has(target.id)
+          ? { originalId: target.id, ...target, id: `${target.id}@${target.address}:${target.port}` }
+          : target,
       );
   }
 

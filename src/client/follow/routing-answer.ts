@@ -3,6 +3,7 @@ import { type CallerRule, callerModeOf } from '../../domain/security/caller-rule
 import { rollcall } from '../../gen/rollcall.js';
 import { fromHeader } from '../convert.ts';
 import type { ResolvedEndpoint } from '../types.ts';
+import { drainedInText } from './released-members.ts';
 
 /** @internal */
 export interface RoutedEndpoint extends GroupTarget, ResolvedEndpoint {
@@ -25,7 +26,10 @@ export interface RoutingAnswer {
   /** Above 0: the shares include a warm-up. Absent in a watch, and in older cache files. */
   readonly warmUpMs?: number;
   readonly staleClusters: readonly string[];
+  /** Only for traces. */
   readonly excluded: readonly string[];
+  /** As in rollcall.v1.DrainedInstances. Absent in older cache files. */
+  readonly drained?: { readonly ids: readonly string[]; readonly tooMany: boolean };
   /** Absent: the service has none, or the answer comes from a watch. A feed replaces it with the held rule. */
   readonly rule?: CallerRule | undefined;
 }
@@ -44,7 +48,22 @@ export function fromFollowResponse(response: rollcall.v1.FollowResponse): Routin
     },
   );
   const failsOpen = failOpen !== rollcall.v1.FailOpenMode.FAIL_OPEN_MODE_OFF;
-  const answer = { clusterId, revision, targets, degraded, whyEmpty, failsOpen, warmUpMs, staleClusters, excluded };
+  const drained = {
+    ids: response.drained?.ids ?? drainedInText(excluded),
+    tooMany: response.drained?.tooMany ?? false,
+  };
+  const answer = {
+    clusterId,
+    revision,
+    targets,
+    degraded,
+    whyEmpty,
+    failsOpen,
+    warmUpMs,
+    staleClusters,
+    excluded,
+    drained,
+  };
   return response.rule ? { rule: fromRule(response.rule as rollcall.v1.CallerRule), ...answer } : answer;
 }
 

@@ -1,4 +1,4 @@
-import { callableSet } from '../../domain/routing/callable-set.ts';
+import { callableSet, isDrained } from '../../domain/routing/callable-set.ts';
 import { millionths, routingAnswer } from '../../domain/routing/routing.ts';
 import { type Candidate, candidateOf, endpointOf, leftOutOf } from '../resolve/choosable.ts';
 import { placesOf } from '../resolve/fallback-places.ts';
@@ -71,6 +71,7 @@ export class WatchRouting {
       failsOpen: true,
       staleClusters: this.#fallback.staleClusters,
       excluded: leftOutOf(all, targets, excludedMax),
+      drained: { ids: all.filter(isDrained).map(({ id }) => id), tooMany: false },
     };
   }
 

@@ -63,10 +63,16 @@ export interface CallableSet<Instance extends Choosable> extends ServiceDecision
 
 const statusStarting = 1;
 const statusUp = 2;
+const statusDraining = 3;
 
 /** Whether the instance is up, not drained and not failing its check. */
 export function isCallable(instance: Choosable): boolean {
   return instance.failure === 0 && isOffered(instance);
+}
+
+/** A drain covers the instance, or its owner is retiring it. */
+export function isDrained({ status, drained }: Choosable): boolean {
+  return drained || status === statusDraining;
 }
 
 /** Neither its owner nor an operator has taken it out of service. */

@@ -143,6 +143,18 @@ describe('answers', () => {
     expect(state.largestBytes).toBeLessThan(followLimits.answerBytesMax);
   });
 
+  it('list all drained instances, also beside a subset', async () => {
+    const { INSTANCE_STATUS_DOWN: down, INSTANCE_STATUS_DRAINING: draining } = v1.InstanceStatus;
+    const statusOf = (port: number) => (port < 20 ? down : port < 32 ? draining : 0);
+    await cluster.outcome(
+      Promise.all(Array.from({ length: 24 }, (_, i) => start(10 + i, { status: statusOf(10 + i) }))),
+    );
+    const { open, take } = connect();
+    open(1, { limit: 1 });
+    const ids = Array.from({ length: 12 }, (_, i) => `i${20 + i}`);
+    expect(await take()).toMatchObject([{ targets: [{}], drained: { ids, tooMany: false } }]);
+  });
+
   it('are never older than the answer of the client', async () => {
     const { open, take } = connect();
     const minRevision = cluster.replica(cluster.follower).state.position.revision + 1;

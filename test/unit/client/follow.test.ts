@@ -232,6 +232,14 @@ describe('after a change of the cluster id, a resolver', () => {
     expect(keptShare()).toBe(1);
   });
 
+  it.each(['with', 'without'])('drops a renamed instance after a drain, at members %s Follow', async (kind) => {
+    if (kind === 'without') oldMembers = new Set(['a:2']);
+    const web = await restored();
+    await add('abcdefghij', { tags, status: 'down' });
+    await drain('q');
+    expect(calls(web)).toEqual({ p: 50, x: 50 });
+  });
+
   it('keeps nothing under fail-open off', async () => {
     expect(calls(await restored({}, true))).toEqual({ x: 50, y: 50 });
   });

@@ -947,6 +947,7 @@ type FollowResponse struct {
 	Excluded      []string               `protobuf:"bytes,10,rep,name=excluded,proto3" json:"excluded,omitempty"`
 	WarmUpMs      uint64                 `protobuf:"varint,11,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
 	Rule          *CallerRule            `protobuf:"bytes,12,opt,name=rule,proto3" json:"rule,omitempty"`
+	Drained       *DrainedInstances      `protobuf:"bytes,13,opt,name=drained,proto3" json:"drained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1065,6 +1066,65 @@ func (x *FollowResponse) GetRule() *CallerRule {
 	return nil
 }
 
+func (x *FollowResponse) GetDrained() *DrainedInstances {
+	if x != nil {
+		return x.Drained
+	}
+	return nil
+}
+
+type DrainedInstances struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	TooMany       bool                   `protobuf:"varint,2,opt,name=too_many,json=tooMany,proto3" json:"too_many,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainedInstances) Reset() {
+	*x = DrainedInstances{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainedInstances) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainedInstances) ProtoMessage() {}
+
+func (x *DrainedInstances) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainedInstances.ProtoReflect.Descriptor instead.
+func (*DrainedInstances) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DrainedInstances) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *DrainedInstances) GetTooMany() bool {
+	if x != nil {
+		return x.TooMany
+	}
+	return false
+}
+
 type CallerRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Mode          CallerMode             `protobuf:"varint,1,opt,name=mode,proto3,enum=rollcall.goclient.CallerMode" json:"mode,omitempty"`
@@ -1078,7 +1138,7 @@ type CallerRule struct {
 
 func (x *CallerRule) Reset() {
 	*x = CallerRule{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[6]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1150,7 @@ func (x *CallerRule) String() string {
 func (*CallerRule) ProtoMessage() {}
 
 func (x *CallerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[6]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1163,7 @@ func (x *CallerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerRule.ProtoReflect.Descriptor instead.
 func (*CallerRule) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{6}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CallerRule) GetMode() CallerMode {
@@ -1155,7 +1215,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[7]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1227,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[7]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1240,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{7}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Target) GetEndpoint() *ResolvedEndpoint {
@@ -1240,7 +1300,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[8]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1312,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[8]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1325,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{8}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExplainRequest) GetNamespace() string {
@@ -1327,7 +1387,7 @@ type LeaseReport struct {
 
 func (x *LeaseReport) Reset() {
 	*x = LeaseReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[9]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1399,7 @@ func (x *LeaseReport) String() string {
 func (*LeaseReport) ProtoMessage() {}
 
 func (x *LeaseReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[9]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1412,7 @@ func (x *LeaseReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseReport.ProtoReflect.Descriptor instead.
 func (*LeaseReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{9}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LeaseReport) GetTtlMs() uint64 {
@@ -1382,7 +1442,7 @@ type CheckReport struct {
 
 func (x *CheckReport) Reset() {
 	*x = CheckReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[10]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1454,7 @@ func (x *CheckReport) String() string {
 func (*CheckReport) ProtoMessage() {}
 
 func (x *CheckReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[10]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1467,7 @@ func (x *CheckReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckReport.ProtoReflect.Descriptor instead.
 func (*CheckReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{10}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckReport) GetMember() string {
@@ -1457,7 +1517,7 @@ type InstanceReport struct {
 
 func (x *InstanceReport) Reset() {
 	*x = InstanceReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[11]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1529,7 @@ func (x *InstanceReport) String() string {
 func (*InstanceReport) ProtoMessage() {}
 
 func (x *InstanceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[11]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1542,7 @@ func (x *InstanceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceReport.ProtoReflect.Descriptor instead.
 func (*InstanceReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{11}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *InstanceReport) GetInstance() *InstanceView {
@@ -1529,7 +1589,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[12]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1601,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[12]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1614,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{12}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExplainResponse) GetHeader() *ResponseHeader {
@@ -1624,7 +1684,7 @@ type ExpiryReport struct {
 
 func (x *ExpiryReport) Reset() {
 	*x = ExpiryReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[13]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1636,7 +1696,7 @@ func (x *ExpiryReport) String() string {
 func (*ExpiryReport) ProtoMessage() {}
 
 func (x *ExpiryReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[13]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1649,7 +1709,7 @@ func (x *ExpiryReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryReport.ProtoReflect.Descriptor instead.
 func (*ExpiryReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{13}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExpiryReport) GetExpired() uint32 {
@@ -1687,7 +1747,7 @@ type MissingInstance struct {
 
 func (x *MissingInstance) Reset() {
 	*x = MissingInstance{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[14]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1759,7 @@ func (x *MissingInstance) String() string {
 func (*MissingInstance) ProtoMessage() {}
 
 func (x *MissingInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[14]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1772,7 @@ func (x *MissingInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingInstance.ProtoReflect.Descriptor instead.
 func (*MissingInstance) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{14}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MissingInstance) GetId() string {
@@ -1770,7 +1830,7 @@ type FallbackReport struct {
 
 func (x *FallbackReport) Reset() {
 	*x = FallbackReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[15]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1842,7 @@ func (x *FallbackReport) String() string {
 func (*FallbackReport) ProtoMessage() {}
 
 func (x *FallbackReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[15]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1855,7 @@ func (x *FallbackReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FallbackReport.ProtoReflect.Descriptor instead.
 func (*FallbackReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{15}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FallbackReport) GetNamespace() string {
@@ -1846,7 +1906,7 @@ type FallbackPlace struct {
 
 func (x *FallbackPlace) Reset() {
 	*x = FallbackPlace{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[16]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1918,7 @@ func (x *FallbackPlace) String() string {
 func (*FallbackPlace) ProtoMessage() {}
 
 func (x *FallbackPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[16]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1931,7 @@ func (x *FallbackPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FallbackPlace.ProtoReflect.Descriptor instead.
 func (*FallbackPlace) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{16}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FallbackPlace) GetCluster() string {
@@ -1922,7 +1982,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[17]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +1994,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[17]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2007,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{17}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DrainRequest) GetNamespace() string {
@@ -1995,7 +2055,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[18]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2067,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[18]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2080,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{18}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DrainResponse) GetHeader() *ResponseHeader {
@@ -2049,7 +2109,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[19]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2121,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[19]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2134,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{19}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UndrainRequest) GetNamespace() string {
@@ -2115,7 +2175,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[20]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2187,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[20]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2200,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{20}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UndrainResponse) GetHeader() *ResponseHeader {
@@ -2167,7 +2227,7 @@ type VersionShare struct {
 
 func (x *VersionShare) Reset() {
 	*x = VersionShare{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[21]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2239,7 @@ func (x *VersionShare) String() string {
 func (*VersionShare) ProtoMessage() {}
 
 func (x *VersionShare) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[21]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2252,7 @@ func (x *VersionShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionShare.ProtoReflect.Descriptor instead.
 func (*VersionShare) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{21}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VersionShare) GetVersion() string {
@@ -2221,7 +2281,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2293,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[22]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2306,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{22}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Route) GetShares() []*VersionShare {
@@ -2294,7 +2354,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2366,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[23]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2379,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{23}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Guard) GetVersion() string {
@@ -2395,7 +2455,7 @@ type GetRolloutRequest struct {
 
 func (x *GetRolloutRequest) Reset() {
 	*x = GetRolloutRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2467,7 @@ func (x *GetRolloutRequest) String() string {
 func (*GetRolloutRequest) ProtoMessage() {}
 
 func (x *GetRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[24]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2480,7 @@ func (x *GetRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRolloutRequest.ProtoReflect.Descriptor instead.
 func (*GetRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{24}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRolloutRequest) GetNamespace() string {
@@ -2448,7 +2508,7 @@ type GetRolloutResponse struct {
 
 func (x *GetRolloutResponse) Reset() {
 	*x = GetRolloutResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2520,7 @@ func (x *GetRolloutResponse) String() string {
 func (*GetRolloutResponse) ProtoMessage() {}
 
 func (x *GetRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[25]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2533,7 @@ func (x *GetRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRolloutResponse.ProtoReflect.Descriptor instead.
 func (*GetRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{25}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetRolloutResponse) GetHeader() *ResponseHeader {
@@ -2515,7 +2575,7 @@ type RolloutProgress struct {
 
 func (x *RolloutProgress) Reset() {
 	*x = RolloutProgress{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2587,7 @@ func (x *RolloutProgress) String() string {
 func (*RolloutProgress) ProtoMessage() {}
 
 func (x *RolloutProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[26]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2600,7 @@ func (x *RolloutProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutProgress.ProtoReflect.Descriptor instead.
 func (*RolloutProgress) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{26}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RolloutProgress) GetVerdict() RolloutVerdict {
@@ -2627,7 +2687,7 @@ type ComparedCalls struct {
 
 func (x *ComparedCalls) Reset() {
 	*x = ComparedCalls{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2699,7 @@ func (x *ComparedCalls) String() string {
 func (*ComparedCalls) ProtoMessage() {}
 
 func (x *ComparedCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[27]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2712,7 @@ func (x *ComparedCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedCalls.ProtoReflect.Descriptor instead.
 func (*ComparedCalls) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{27}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ComparedCalls) GetCalls() uint64 {
@@ -2706,7 +2766,7 @@ type WarmUp struct {
 
 func (x *WarmUp) Reset() {
 	*x = WarmUp{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2778,7 @@ func (x *WarmUp) String() string {
 func (*WarmUp) ProtoMessage() {}
 
 func (x *WarmUp) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[28]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2791,7 @@ func (x *WarmUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WarmUp.ProtoReflect.Descriptor instead.
 func (*WarmUp) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{28}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *WarmUp) GetDurationMs() uint64 {
@@ -2750,7 +2810,7 @@ type Zones struct {
 
 func (x *Zones) Reset() {
 	*x = Zones{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2822,7 @@ func (x *Zones) String() string {
 func (*Zones) ProtoMessage() {}
 
 func (x *Zones) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[29]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2835,7 @@ func (x *Zones) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Zones.ProtoReflect.Descriptor instead.
 func (*Zones) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{29}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Zones) GetMode() ZoneMode {
@@ -2796,7 +2856,7 @@ type ServiceTls struct {
 
 func (x *ServiceTls) Reset() {
 	*x = ServiceTls{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2808,7 +2868,7 @@ func (x *ServiceTls) String() string {
 func (*ServiceTls) ProtoMessage() {}
 
 func (x *ServiceTls) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[30]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2821,7 +2881,7 @@ func (x *ServiceTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTls.ProtoReflect.Descriptor instead.
 func (*ServiceTls) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{30}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ServiceTls) GetTrust() string {
@@ -2855,7 +2915,7 @@ type Fallback struct {
 
 func (x *Fallback) Reset() {
 	*x = Fallback{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2867,7 +2927,7 @@ func (x *Fallback) String() string {
 func (*Fallback) ProtoMessage() {}
 
 func (x *Fallback) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[31]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2880,7 +2940,7 @@ func (x *Fallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fallback.ProtoReflect.Descriptor instead.
 func (*Fallback) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{31}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Fallback) GetClusters() []string {
@@ -2906,7 +2966,7 @@ type FailOpen struct {
 
 func (x *FailOpen) Reset() {
 	*x = FailOpen{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +2978,7 @@ func (x *FailOpen) String() string {
 func (*FailOpen) ProtoMessage() {}
 
 func (x *FailOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[32]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +2991,7 @@ func (x *FailOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailOpen.ProtoReflect.Descriptor instead.
 func (*FailOpen) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{32}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FailOpen) GetMode() FailOpenMode {
@@ -2961,7 +3021,7 @@ type SetPolicyRequest struct {
 
 func (x *SetPolicyRequest) Reset() {
 	*x = SetPolicyRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3033,7 @@ func (x *SetPolicyRequest) String() string {
 func (*SetPolicyRequest) ProtoMessage() {}
 
 func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[33]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3046,7 @@ func (x *SetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{33}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetPolicyRequest) GetNamespace() string {
@@ -3122,7 +3182,7 @@ type SetPolicyResponse struct {
 
 func (x *SetPolicyResponse) Reset() {
 	*x = SetPolicyResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3194,7 @@ func (x *SetPolicyResponse) String() string {
 func (*SetPolicyResponse) ProtoMessage() {}
 
 func (x *SetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[34]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3207,7 @@ func (x *SetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*SetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{34}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetPolicyResponse) GetHeader() *ResponseHeader {
@@ -3184,7 +3244,7 @@ type ListPoliciesRequest struct {
 
 func (x *ListPoliciesRequest) Reset() {
 	*x = ListPoliciesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +3256,7 @@ func (x *ListPoliciesRequest) String() string {
 func (*ListPoliciesRequest) ProtoMessage() {}
 
 func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[35]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +3269,7 @@ func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*ListPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{35}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListPoliciesRequest) GetNamespace() string {
@@ -3267,7 +3327,7 @@ type TrafficPolicy struct {
 
 func (x *TrafficPolicy) Reset() {
 	*x = TrafficPolicy{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3279,7 +3339,7 @@ func (x *TrafficPolicy) String() string {
 func (*TrafficPolicy) ProtoMessage() {}
 
 func (x *TrafficPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[36]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3292,7 +3352,7 @@ func (x *TrafficPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficPolicy.ProtoReflect.Descriptor instead.
 func (*TrafficPolicy) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{36}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TrafficPolicy) GetNamespace() string {
@@ -3389,7 +3449,7 @@ type ListPoliciesResponse struct {
 
 func (x *ListPoliciesResponse) Reset() {
 	*x = ListPoliciesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3461,7 @@ func (x *ListPoliciesResponse) String() string {
 func (*ListPoliciesResponse) ProtoMessage() {}
 
 func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[37]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3474,7 @@ func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*ListPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{37}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListPoliciesResponse) GetHeader() *ResponseHeader {
@@ -3444,7 +3504,7 @@ type SetRemoteRequest struct {
 
 func (x *SetRemoteRequest) Reset() {
 	*x = SetRemoteRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3456,7 +3516,7 @@ func (x *SetRemoteRequest) String() string {
 func (*SetRemoteRequest) ProtoMessage() {}
 
 func (x *SetRemoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[38]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3469,7 +3529,7 @@ func (x *SetRemoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRemoteRequest.ProtoReflect.Descriptor instead.
 func (*SetRemoteRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{38}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetRemoteRequest) GetName() string {
@@ -3517,7 +3577,7 @@ type SetRemoteResponse struct {
 
 func (x *SetRemoteResponse) Reset() {
 	*x = SetRemoteResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3589,7 @@ func (x *SetRemoteResponse) String() string {
 func (*SetRemoteResponse) ProtoMessage() {}
 
 func (x *SetRemoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[39]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3602,7 @@ func (x *SetRemoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRemoteResponse.ProtoReflect.Descriptor instead.
 func (*SetRemoteResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{39}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetRemoteResponse) GetHeader() *ResponseHeader {
@@ -3567,7 +3627,7 @@ type ListRemotesRequest struct {
 
 func (x *ListRemotesRequest) Reset() {
 	*x = ListRemotesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3639,7 @@ func (x *ListRemotesRequest) String() string {
 func (*ListRemotesRequest) ProtoMessage() {}
 
 func (x *ListRemotesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[40]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3652,7 @@ func (x *ListRemotesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRemotesRequest.ProtoReflect.Descriptor instead.
 func (*ListRemotesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{40}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{41}
 }
 
 type RemoteReport struct {
@@ -3612,7 +3672,7 @@ type RemoteReport struct {
 
 func (x *RemoteReport) Reset() {
 	*x = RemoteReport{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3684,7 @@ func (x *RemoteReport) String() string {
 func (*RemoteReport) ProtoMessage() {}
 
 func (x *RemoteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[41]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3697,7 @@ func (x *RemoteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteReport.ProtoReflect.Descriptor instead.
 func (*RemoteReport) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{41}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoteReport) GetName() string {
@@ -3715,7 +3775,7 @@ type ListRemotesResponse struct {
 
 func (x *ListRemotesResponse) Reset() {
 	*x = ListRemotesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3727,7 +3787,7 @@ func (x *ListRemotesResponse) String() string {
 func (*ListRemotesResponse) ProtoMessage() {}
 
 func (x *ListRemotesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[42]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3740,7 +3800,7 @@ func (x *ListRemotesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRemotesResponse.ProtoReflect.Descriptor instead.
 func (*ListRemotesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{42}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListRemotesResponse) GetHeader() *ResponseHeader {
@@ -3782,7 +3842,7 @@ type ListWatchersRequest struct {
 
 func (x *ListWatchersRequest) Reset() {
 	*x = ListWatchersRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +3854,7 @@ func (x *ListWatchersRequest) String() string {
 func (*ListWatchersRequest) ProtoMessage() {}
 
 func (x *ListWatchersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[43]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +3867,7 @@ func (x *ListWatchersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatchersRequest.ProtoReflect.Descriptor instead.
 func (*ListWatchersRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{43}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListWatchersRequest) GetNamespace() string {
@@ -3844,7 +3904,7 @@ type Watcher struct {
 
 func (x *Watcher) Reset() {
 	*x = Watcher{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3856,7 +3916,7 @@ func (x *Watcher) String() string {
 func (*Watcher) ProtoMessage() {}
 
 func (x *Watcher) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[44]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3869,7 +3929,7 @@ func (x *Watcher) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watcher.ProtoReflect.Descriptor instead.
 func (*Watcher) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{44}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Watcher) GetMember() string {
@@ -3919,7 +3979,7 @@ type RecentCaller struct {
 
 func (x *RecentCaller) Reset() {
 	*x = RecentCaller{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +3991,7 @@ func (x *RecentCaller) String() string {
 func (*RecentCaller) ProtoMessage() {}
 
 func (x *RecentCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[45]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4004,7 @@ func (x *RecentCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentCaller.ProtoReflect.Descriptor instead.
 func (*RecentCaller) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{45}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RecentCaller) GetVia() string {
@@ -3988,7 +4048,7 @@ type ListWatchersResponse struct {
 
 func (x *ListWatchersResponse) Reset() {
 	*x = ListWatchersResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4000,7 +4060,7 @@ func (x *ListWatchersResponse) String() string {
 func (*ListWatchersResponse) ProtoMessage() {}
 
 func (x *ListWatchersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[46]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4013,7 +4073,7 @@ func (x *ListWatchersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatchersResponse.ProtoReflect.Descriptor instead.
 func (*ListWatchersResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{46}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListWatchersResponse) GetHeader() *ResponseHeader {
@@ -4062,7 +4122,7 @@ type ReportHealthRequest struct {
 
 func (x *ReportHealthRequest) Reset() {
 	*x = ReportHealthRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4134,7 @@ func (x *ReportHealthRequest) String() string {
 func (*ReportHealthRequest) ProtoMessage() {}
 
 func (x *ReportHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[47]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4147,7 @@ func (x *ReportHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportHealthRequest.ProtoReflect.Descriptor instead.
 func (*ReportHealthRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{47}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReportHealthRequest) GetKey() *InstanceKey {
@@ -4120,7 +4180,7 @@ type ReportHealthResponse struct {
 
 func (x *ReportHealthResponse) Reset() {
 	*x = ReportHealthResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4192,7 @@ func (x *ReportHealthResponse) String() string {
 func (*ReportHealthResponse) ProtoMessage() {}
 
 func (x *ReportHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4205,7 @@ func (x *ReportHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportHealthResponse.ProtoReflect.Descriptor instead.
 func (*ReportHealthResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReportHealthResponse) GetTtlMs() uint64 {
@@ -4175,7 +4235,7 @@ type CallDigest struct {
 
 func (x *CallDigest) Reset() {
 	*x = CallDigest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4187,7 +4247,7 @@ func (x *CallDigest) String() string {
 func (*CallDigest) ProtoMessage() {}
 
 func (x *CallDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4200,7 +4260,7 @@ func (x *CallDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDigest.ProtoReflect.Descriptor instead.
 func (*CallDigest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CallDigest) GetNamespace() string {
@@ -4305,7 +4365,7 @@ type CallReasons struct {
 
 func (x *CallReasons) Reset() {
 	*x = CallReasons{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4317,7 +4377,7 @@ func (x *CallReasons) String() string {
 func (*CallReasons) ProtoMessage() {}
 
 func (x *CallReasons) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4330,7 +4390,7 @@ func (x *CallReasons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallReasons.ProtoReflect.Descriptor instead.
 func (*CallReasons) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CallReasons) GetNoInstance() uint64 {
@@ -4413,7 +4473,7 @@ type LatencyBuckets struct {
 
 func (x *LatencyBuckets) Reset() {
 	*x = LatencyBuckets{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +4485,7 @@ func (x *LatencyBuckets) String() string {
 func (*LatencyBuckets) ProtoMessage() {}
 
 func (x *LatencyBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +4498,7 @@ func (x *LatencyBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatencyBuckets.ProtoReflect.Descriptor instead.
 func (*LatencyBuckets) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LatencyBuckets) GetFirst() uint32 {
@@ -4470,7 +4530,7 @@ type InstanceDigest struct {
 
 func (x *InstanceDigest) Reset() {
 	*x = InstanceDigest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4482,7 +4542,7 @@ func (x *InstanceDigest) String() string {
 func (*InstanceDigest) ProtoMessage() {}
 
 func (x *InstanceDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4495,7 +4555,7 @@ func (x *InstanceDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceDigest.ProtoReflect.Descriptor instead.
 func (*InstanceDigest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InstanceDigest) GetDigest() uint32 {
@@ -4560,7 +4620,7 @@ type ReportCallsRequest struct {
 
 func (x *ReportCallsRequest) Reset() {
 	*x = ReportCallsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4632,7 @@ func (x *ReportCallsRequest) String() string {
 func (*ReportCallsRequest) ProtoMessage() {}
 
 func (x *ReportCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4645,7 @@ func (x *ReportCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportCallsRequest.ProtoReflect.Descriptor instead.
 func (*ReportCallsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportCallsRequest) GetNamespace() string {
@@ -4632,7 +4692,7 @@ type ReportCallsResponse struct {
 
 func (x *ReportCallsResponse) Reset() {
 	*x = ReportCallsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +4704,7 @@ func (x *ReportCallsResponse) String() string {
 func (*ReportCallsResponse) ProtoMessage() {}
 
 func (x *ReportCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +4717,7 @@ func (x *ReportCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportCallsResponse.ProtoReflect.Descriptor instead.
 func (*ReportCallsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReportCallsResponse) GetNextMs() uint64 {
@@ -4678,7 +4738,7 @@ type GetMapRequest struct {
 
 func (x *GetMapRequest) Reset() {
 	*x = GetMapRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4690,7 +4750,7 @@ func (x *GetMapRequest) String() string {
 func (*GetMapRequest) ProtoMessage() {}
 
 func (x *GetMapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4703,7 +4763,7 @@ func (x *GetMapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMapRequest.ProtoReflect.Descriptor instead.
 func (*GetMapRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetMapRequest) GetNamespace() string {
@@ -4747,7 +4807,7 @@ type MapArrow struct {
 
 func (x *MapArrow) Reset() {
 	*x = MapArrow{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4759,7 +4819,7 @@ func (x *MapArrow) String() string {
 func (*MapArrow) ProtoMessage() {}
 
 func (x *MapArrow) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4772,7 +4832,7 @@ func (x *MapArrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapArrow.ProtoReflect.Descriptor instead.
 func (*MapArrow) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MapArrow) GetCaller() string {
@@ -4872,7 +4932,7 @@ type VersionFigures struct {
 
 func (x *VersionFigures) Reset() {
 	*x = VersionFigures{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4884,7 +4944,7 @@ func (x *VersionFigures) String() string {
 func (*VersionFigures) ProtoMessage() {}
 
 func (x *VersionFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4897,7 +4957,7 @@ func (x *VersionFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionFigures.ProtoReflect.Descriptor instead.
 func (*VersionFigures) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *VersionFigures) GetVersion() string {
@@ -4947,7 +5007,7 @@ type GetMapResponse struct {
 
 func (x *GetMapResponse) Reset() {
 	*x = GetMapResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5019,7 @@ func (x *GetMapResponse) String() string {
 func (*GetMapResponse) ProtoMessage() {}
 
 func (x *GetMapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5032,7 @@ func (x *GetMapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMapResponse.ProtoReflect.Descriptor instead.
 func (*GetMapResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetMapResponse) GetHeader() *ResponseHeader {
@@ -5014,7 +5074,7 @@ type GetCallStatsRequest struct {
 
 func (x *GetCallStatsRequest) Reset() {
 	*x = GetCallStatsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5086,7 @@ func (x *GetCallStatsRequest) String() string {
 func (*GetCallStatsRequest) ProtoMessage() {}
 
 func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5099,7 @@ func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallStatsRequest.ProtoReflect.Descriptor instead.
 func (*GetCallStatsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GetCallStatsRequest) GetNamespace() string {
@@ -5075,7 +5135,7 @@ type CallCounts struct {
 
 func (x *CallCounts) Reset() {
 	*x = CallCounts{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5147,7 @@ func (x *CallCounts) String() string {
 func (*CallCounts) ProtoMessage() {}
 
 func (x *CallCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5160,7 @@ func (x *CallCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallCounts.ProtoReflect.Descriptor instead.
 func (*CallCounts) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CallCounts) GetCalls() uint64 {
@@ -5145,7 +5205,7 @@ type VersionStats struct {
 
 func (x *VersionStats) Reset() {
 	*x = VersionStats{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5157,7 +5217,7 @@ func (x *VersionStats) String() string {
 func (*VersionStats) ProtoMessage() {}
 
 func (x *VersionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5170,7 +5230,7 @@ func (x *VersionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionStats.ProtoReflect.Descriptor instead.
 func (*VersionStats) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *VersionStats) GetNamespace() string {
@@ -5229,7 +5289,7 @@ type GetCallStatsResponse struct {
 
 func (x *GetCallStatsResponse) Reset() {
 	*x = GetCallStatsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5241,7 +5301,7 @@ func (x *GetCallStatsResponse) String() string {
 func (*GetCallStatsResponse) ProtoMessage() {}
 
 func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[62]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5254,7 +5314,7 @@ func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallStatsResponse.ProtoReflect.Descriptor instead.
 func (*GetCallStatsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{62}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetCallStatsResponse) GetHeader() *ResponseHeader {
@@ -5313,7 +5373,7 @@ type RecentStats struct {
 
 func (x *RecentStats) Reset() {
 	*x = RecentStats{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5385,7 @@ func (x *RecentStats) String() string {
 func (*RecentStats) ProtoMessage() {}
 
 func (x *RecentStats) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[63]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5398,7 @@ func (x *RecentStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentStats.ProtoReflect.Descriptor instead.
 func (*RecentStats) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{63}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RecentStats) GetTotal() *RecentFigures {
@@ -5400,7 +5460,7 @@ type RecentFigures struct {
 
 func (x *RecentFigures) Reset() {
 	*x = RecentFigures{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5472,7 @@ func (x *RecentFigures) String() string {
 func (*RecentFigures) ProtoMessage() {}
 
 func (x *RecentFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[64]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5485,7 @@ func (x *RecentFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentFigures.ProtoReflect.Descriptor instead.
 func (*RecentFigures) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{64}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RecentFigures) GetVersion() string {
@@ -5501,7 +5561,7 @@ type ListHostsRequest struct {
 
 func (x *ListHostsRequest) Reset() {
 	*x = ListHostsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5513,7 +5573,7 @@ func (x *ListHostsRequest) String() string {
 func (*ListHostsRequest) ProtoMessage() {}
 
 func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[65]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5526,7 +5586,7 @@ func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHostsRequest.ProtoReflect.Descriptor instead.
 func (*ListHostsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{65}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListHostsRequest) GetConsistency() Consistency {
@@ -5560,7 +5620,7 @@ type HostSummary struct {
 
 func (x *HostSummary) Reset() {
 	*x = HostSummary{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[66]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5632,7 @@ func (x *HostSummary) String() string {
 func (*HostSummary) ProtoMessage() {}
 
 func (x *HostSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[66]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5645,7 @@ func (x *HostSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostSummary.ProtoReflect.Descriptor instead.
 func (*HostSummary) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{66}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *HostSummary) GetHost() string {
@@ -5666,7 +5726,7 @@ type ZoneSummary struct {
 
 func (x *ZoneSummary) Reset() {
 	*x = ZoneSummary{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[67]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5738,7 @@ func (x *ZoneSummary) String() string {
 func (*ZoneSummary) ProtoMessage() {}
 
 func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[67]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5751,7 @@ func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneSummary.ProtoReflect.Descriptor instead.
 func (*ZoneSummary) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{67}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ZoneSummary) GetZone() string {
@@ -5755,7 +5815,7 @@ type ListHostsResponse struct {
 
 func (x *ListHostsResponse) Reset() {
 	*x = ListHostsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[68]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5767,7 +5827,7 @@ func (x *ListHostsResponse) String() string {
 func (*ListHostsResponse) ProtoMessage() {}
 
 func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[68]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5780,7 +5840,7 @@ func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHostsResponse.ProtoReflect.Descriptor instead.
 func (*ListHostsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{68}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListHostsResponse) GetHeader() *ResponseHeader {
@@ -5824,7 +5884,7 @@ type SearchInstancesRequest struct {
 
 func (x *SearchInstancesRequest) Reset() {
 	*x = SearchInstancesRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[69]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5836,7 +5896,7 @@ func (x *SearchInstancesRequest) String() string {
 func (*SearchInstancesRequest) ProtoMessage() {}
 
 func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[69]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5849,7 +5909,7 @@ func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInstancesRequest.ProtoReflect.Descriptor instead.
 func (*SearchInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{69}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SearchInstancesRequest) GetText() string {
@@ -5900,7 +5960,7 @@ type ServiceMatch struct {
 
 func (x *ServiceMatch) Reset() {
 	*x = ServiceMatch{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[70]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +5972,7 @@ func (x *ServiceMatch) String() string {
 func (*ServiceMatch) ProtoMessage() {}
 
 func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[70]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +5985,7 @@ func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceMatch.ProtoReflect.Descriptor instead.
 func (*ServiceMatch) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{70}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ServiceMatch) GetNamespace() string {
@@ -5979,7 +6039,7 @@ type SearchInstancesResponse struct {
 
 func (x *SearchInstancesResponse) Reset() {
 	*x = SearchInstancesResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[71]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +6051,7 @@ func (x *SearchInstancesResponse) String() string {
 func (*SearchInstancesResponse) ProtoMessage() {}
 
 func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[71]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +6064,7 @@ func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchInstancesResponse.ProtoReflect.Descriptor instead.
 func (*SearchInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{71}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SearchInstancesResponse) GetHeader() *ResponseHeader {
@@ -6072,7 +6132,7 @@ type ListDrainsRequest struct {
 
 func (x *ListDrainsRequest) Reset() {
 	*x = ListDrainsRequest{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[72]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6144,7 @@ func (x *ListDrainsRequest) String() string {
 func (*ListDrainsRequest) ProtoMessage() {}
 
 func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[72]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6157,7 @@ func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrainsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrainsRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{72}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListDrainsRequest) GetConsistency() Consistency {
@@ -6118,7 +6178,7 @@ type ServiceDrain struct {
 
 func (x *ServiceDrain) Reset() {
 	*x = ServiceDrain{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[73]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6130,7 +6190,7 @@ func (x *ServiceDrain) String() string {
 func (*ServiceDrain) ProtoMessage() {}
 
 func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[73]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6143,7 +6203,7 @@ func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceDrain.ProtoReflect.Descriptor instead.
 func (*ServiceDrain) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{73}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ServiceDrain) GetNamespace() string {
@@ -6177,7 +6237,7 @@ type ListDrainsResponse struct {
 
 func (x *ListDrainsResponse) Reset() {
 	*x = ListDrainsResponse{}
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[74]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6249,7 @@ func (x *ListDrainsResponse) String() string {
 func (*ListDrainsResponse) ProtoMessage() {}
 
 func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_traffic_proto_msgTypes[74]
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6262,7 @@ func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrainsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrainsResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{74}
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListDrainsResponse) GetHeader() *ResponseHeader {
@@ -6276,7 +6336,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x0ecaller_service\x18\x03 \x01(\tR\rcallerService\x12\x16\n" +
 	"\x06prefer\x18\x04 \x03(\tR\x06prefer\x12#\n" +
 	"\rwith_metadata\x18\x05 \x01(\bR\fwithMetadata\x12!\n" +
-	"\fvia_gateways\x18\x06 \x01(\bR\vviaGateways\"\xe7\x03\n" +
+	"\fvia_gateways\x18\x06 \x01(\bR\vviaGateways\"\xa6\x04\n" +
 	"\x0eFollowResponse\x12\x1b\n" +
 	"\tfollow_id\x18\x01 \x01(\x04R\bfollowId\x129\n" +
 	"\x06header\x18\x02 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x1a\n" +
@@ -6291,7 +6351,11 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	" \x03(\tR\bexcluded\x12\x1c\n" +
 	"\n" +
 	"warm_up_ms\x18\v \x01(\x04R\bwarmUpMs\x121\n" +
-	"\x04rule\x18\f \x01(\v2\x1d.rollcall.goclient.CallerRuleR\x04rule\"\xb5\x01\n" +
+	"\x04rule\x18\f \x01(\v2\x1d.rollcall.goclient.CallerRuleR\x04rule\x12=\n" +
+	"\adrained\x18\r \x01(\v2#.rollcall.goclient.DrainedInstancesR\adrained\"?\n" +
+	"\x10DrainedInstances\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x19\n" +
+	"\btoo_many\x18\x02 \x01(\bR\atooMany\"\xb5\x01\n" +
 	"\n" +
 	"CallerRule\x121\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x1d.rollcall.goclient.CallerModeR\x04mode\x12\x1a\n" +
@@ -6799,7 +6863,7 @@ func file_rollcall_goclient_traffic_proto_rawDescGZIP() []byte {
 }
 
 var file_rollcall_goclient_traffic_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_rollcall_goclient_traffic_proto_goTypes = []any{
 	(CallerMode)(0),                 // 0: rollcall.goclient.CallerMode
 	(MissingState)(0),               // 1: rollcall.goclient.MissingState
@@ -6814,230 +6878,232 @@ var file_rollcall_goclient_traffic_proto_goTypes = []any{
 	(*FollowRequest)(nil),           // 10: rollcall.goclient.FollowRequest
 	(*FollowOpen)(nil),              // 11: rollcall.goclient.FollowOpen
 	(*FollowResponse)(nil),          // 12: rollcall.goclient.FollowResponse
-	(*CallerRule)(nil),              // 13: rollcall.goclient.CallerRule
-	(*Target)(nil),                  // 14: rollcall.goclient.Target
-	(*ExplainRequest)(nil),          // 15: rollcall.goclient.ExplainRequest
-	(*LeaseReport)(nil),             // 16: rollcall.goclient.LeaseReport
-	(*CheckReport)(nil),             // 17: rollcall.goclient.CheckReport
-	(*InstanceReport)(nil),          // 18: rollcall.goclient.InstanceReport
-	(*ExplainResponse)(nil),         // 19: rollcall.goclient.ExplainResponse
-	(*ExpiryReport)(nil),            // 20: rollcall.goclient.ExpiryReport
-	(*MissingInstance)(nil),         // 21: rollcall.goclient.MissingInstance
-	(*FallbackReport)(nil),          // 22: rollcall.goclient.FallbackReport
-	(*FallbackPlace)(nil),           // 23: rollcall.goclient.FallbackPlace
-	(*DrainRequest)(nil),            // 24: rollcall.goclient.DrainRequest
-	(*DrainResponse)(nil),           // 25: rollcall.goclient.DrainResponse
-	(*UndrainRequest)(nil),          // 26: rollcall.goclient.UndrainRequest
-	(*UndrainResponse)(nil),         // 27: rollcall.goclient.UndrainResponse
-	(*VersionShare)(nil),            // 28: rollcall.goclient.VersionShare
-	(*Route)(nil),                   // 29: rollcall.goclient.Route
-	(*Guard)(nil),                   // 30: rollcall.goclient.Guard
-	(*GetRolloutRequest)(nil),       // 31: rollcall.goclient.GetRolloutRequest
-	(*GetRolloutResponse)(nil),      // 32: rollcall.goclient.GetRolloutResponse
-	(*RolloutProgress)(nil),         // 33: rollcall.goclient.RolloutProgress
-	(*ComparedCalls)(nil),           // 34: rollcall.goclient.ComparedCalls
-	(*WarmUp)(nil),                  // 35: rollcall.goclient.WarmUp
-	(*Zones)(nil),                   // 36: rollcall.goclient.Zones
-	(*ServiceTls)(nil),              // 37: rollcall.goclient.ServiceTls
-	(*Fallback)(nil),                // 38: rollcall.goclient.Fallback
-	(*FailOpen)(nil),                // 39: rollcall.goclient.FailOpen
-	(*SetPolicyRequest)(nil),        // 40: rollcall.goclient.SetPolicyRequest
-	(*SetPolicyResponse)(nil),       // 41: rollcall.goclient.SetPolicyResponse
-	(*ListPoliciesRequest)(nil),     // 42: rollcall.goclient.ListPoliciesRequest
-	(*TrafficPolicy)(nil),           // 43: rollcall.goclient.TrafficPolicy
-	(*ListPoliciesResponse)(nil),    // 44: rollcall.goclient.ListPoliciesResponse
-	(*SetRemoteRequest)(nil),        // 45: rollcall.goclient.SetRemoteRequest
-	(*SetRemoteResponse)(nil),       // 46: rollcall.goclient.SetRemoteResponse
-	(*ListRemotesRequest)(nil),      // 47: rollcall.goclient.ListRemotesRequest
-	(*RemoteReport)(nil),            // 48: rollcall.goclient.RemoteReport
-	(*ListRemotesResponse)(nil),     // 49: rollcall.goclient.ListRemotesResponse
-	(*ListWatchersRequest)(nil),     // 50: rollcall.goclient.ListWatchersRequest
-	(*Watcher)(nil),                 // 51: rollcall.goclient.Watcher
-	(*RecentCaller)(nil),            // 52: rollcall.goclient.RecentCaller
-	(*ListWatchersResponse)(nil),    // 53: rollcall.goclient.ListWatchersResponse
-	(*ReportHealthRequest)(nil),     // 54: rollcall.goclient.ReportHealthRequest
-	(*ReportHealthResponse)(nil),    // 55: rollcall.goclient.ReportHealthResponse
-	(*CallDigest)(nil),              // 56: rollcall.goclient.CallDigest
-	(*CallReasons)(nil),             // 57: rollcall.goclient.CallReasons
-	(*LatencyBuckets)(nil),          // 58: rollcall.goclient.LatencyBuckets
-	(*InstanceDigest)(nil),          // 59: rollcall.goclient.InstanceDigest
-	(*ReportCallsRequest)(nil),      // 60: rollcall.goclient.ReportCallsRequest
-	(*ReportCallsResponse)(nil),     // 61: rollcall.goclient.ReportCallsResponse
-	(*GetMapRequest)(nil),           // 62: rollcall.goclient.GetMapRequest
-	(*MapArrow)(nil),                // 63: rollcall.goclient.MapArrow
-	(*VersionFigures)(nil),          // 64: rollcall.goclient.VersionFigures
-	(*GetMapResponse)(nil),          // 65: rollcall.goclient.GetMapResponse
-	(*GetCallStatsRequest)(nil),     // 66: rollcall.goclient.GetCallStatsRequest
-	(*CallCounts)(nil),              // 67: rollcall.goclient.CallCounts
-	(*VersionStats)(nil),            // 68: rollcall.goclient.VersionStats
-	(*GetCallStatsResponse)(nil),    // 69: rollcall.goclient.GetCallStatsResponse
-	(*RecentStats)(nil),             // 70: rollcall.goclient.RecentStats
-	(*RecentFigures)(nil),           // 71: rollcall.goclient.RecentFigures
-	(*ListHostsRequest)(nil),        // 72: rollcall.goclient.ListHostsRequest
-	(*HostSummary)(nil),             // 73: rollcall.goclient.HostSummary
-	(*ZoneSummary)(nil),             // 74: rollcall.goclient.ZoneSummary
-	(*ListHostsResponse)(nil),       // 75: rollcall.goclient.ListHostsResponse
-	(*SearchInstancesRequest)(nil),  // 76: rollcall.goclient.SearchInstancesRequest
-	(*ServiceMatch)(nil),            // 77: rollcall.goclient.ServiceMatch
-	(*SearchInstancesResponse)(nil), // 78: rollcall.goclient.SearchInstancesResponse
-	(*ListDrainsRequest)(nil),       // 79: rollcall.goclient.ListDrainsRequest
-	(*ServiceDrain)(nil),            // 80: rollcall.goclient.ServiceDrain
-	(*ListDrainsResponse)(nil),      // 81: rollcall.goclient.ListDrainsResponse
-	nil,                             // 82: rollcall.goclient.Target.MetadataEntry
-	(Consistency)(0),                // 83: rollcall.goclient.Consistency
-	(*InstanceFilter)(nil),          // 84: rollcall.goclient.InstanceFilter
-	(*ResponseHeader)(nil),          // 85: rollcall.goclient.ResponseHeader
-	(CheckFailure)(0),               // 86: rollcall.goclient.CheckFailure
-	(*InstanceView)(nil),            // 87: rollcall.goclient.InstanceView
-	(*Drain)(nil),                   // 88: rollcall.goclient.Drain
-	(*DrainSelector)(nil),           // 89: rollcall.goclient.DrainSelector
-	(*InstanceKey)(nil),             // 90: rollcall.goclient.InstanceKey
+	(*DrainedInstances)(nil),        // 13: rollcall.goclient.DrainedInstances
+	(*CallerRule)(nil),              // 14: rollcall.goclient.CallerRule
+	(*Target)(nil),                  // 15: rollcall.goclient.Target
+	(*ExplainRequest)(nil),          // 16: rollcall.goclient.ExplainRequest
+	(*LeaseReport)(nil),             // 17: rollcall.goclient.LeaseReport
+	(*CheckReport)(nil),             // 18: rollcall.goclient.CheckReport
+	(*InstanceReport)(nil),          // 19: rollcall.goclient.InstanceReport
+	(*ExplainResponse)(nil),         // 20: rollcall.goclient.ExplainResponse
+	(*ExpiryReport)(nil),            // 21: rollcall.goclient.ExpiryReport
+	(*MissingInstance)(nil),         // 22: rollcall.goclient.MissingInstance
+	(*FallbackReport)(nil),          // 23: rollcall.goclient.FallbackReport
+	(*FallbackPlace)(nil),           // 24: rollcall.goclient.FallbackPlace
+	(*DrainRequest)(nil),            // 25: rollcall.goclient.DrainRequest
+	(*DrainResponse)(nil),           // 26: rollcall.goclient.DrainResponse
+	(*UndrainRequest)(nil),          // 27: rollcall.goclient.UndrainRequest
+	(*UndrainResponse)(nil),         // 28: rollcall.goclient.UndrainResponse
+	(*VersionShare)(nil),            // 29: rollcall.goclient.VersionShare
+	(*Route)(nil),                   // 30: rollcall.goclient.Route
+	(*Guard)(nil),                   // 31: rollcall.goclient.Guard
+	(*GetRolloutRequest)(nil),       // 32: rollcall.goclient.GetRolloutRequest
+	(*GetRolloutResponse)(nil),      // 33: rollcall.goclient.GetRolloutResponse
+	(*RolloutProgress)(nil),         // 34: rollcall.goclient.RolloutProgress
+	(*ComparedCalls)(nil),           // 35: rollcall.goclient.ComparedCalls
+	(*WarmUp)(nil),                  // 36: rollcall.goclient.WarmUp
+	(*Zones)(nil),                   // 37: rollcall.goclient.Zones
+	(*ServiceTls)(nil),              // 38: rollcall.goclient.ServiceTls
+	(*Fallback)(nil),                // 39: rollcall.goclient.Fallback
+	(*FailOpen)(nil),                // 40: rollcall.goclient.FailOpen
+	(*SetPolicyRequest)(nil),        // 41: rollcall.goclient.SetPolicyRequest
+	(*SetPolicyResponse)(nil),       // 42: rollcall.goclient.SetPolicyResponse
+	(*ListPoliciesRequest)(nil),     // 43: rollcall.goclient.ListPoliciesRequest
+	(*TrafficPolicy)(nil),           // 44: rollcall.goclient.TrafficPolicy
+	(*ListPoliciesResponse)(nil),    // 45: rollcall.goclient.ListPoliciesResponse
+	(*SetRemoteRequest)(nil),        // 46: rollcall.goclient.SetRemoteRequest
+	(*SetRemoteResponse)(nil),       // 47: rollcall.goclient.SetRemoteResponse
+	(*ListRemotesRequest)(nil),      // 48: rollcall.goclient.ListRemotesRequest
+	(*RemoteReport)(nil),            // 49: rollcall.goclient.RemoteReport
+	(*ListRemotesResponse)(nil),     // 50: rollcall.goclient.ListRemotesResponse
+	(*ListWatchersRequest)(nil),     // 51: rollcall.goclient.ListWatchersRequest
+	(*Watcher)(nil),                 // 52: rollcall.goclient.Watcher
+	(*RecentCaller)(nil),            // 53: rollcall.goclient.RecentCaller
+	(*ListWatchersResponse)(nil),    // 54: rollcall.goclient.ListWatchersResponse
+	(*ReportHealthRequest)(nil),     // 55: rollcall.goclient.ReportHealthRequest
+	(*ReportHealthResponse)(nil),    // 56: rollcall.goclient.ReportHealthResponse
+	(*CallDigest)(nil),              // 57: rollcall.goclient.CallDigest
+	(*CallReasons)(nil),             // 58: rollcall.goclient.CallReasons
+	(*LatencyBuckets)(nil),          // 59: rollcall.goclient.LatencyBuckets
+	(*InstanceDigest)(nil),          // 60: rollcall.goclient.InstanceDigest
+	(*ReportCallsRequest)(nil),      // 61: rollcall.goclient.ReportCallsRequest
+	(*ReportCallsResponse)(nil),     // 62: rollcall.goclient.ReportCallsResponse
+	(*GetMapRequest)(nil),           // 63: rollcall.goclient.GetMapRequest
+	(*MapArrow)(nil),                // 64: rollcall.goclient.MapArrow
+	(*VersionFigures)(nil),          // 65: rollcall.goclient.VersionFigures
+	(*GetMapResponse)(nil),          // 66: rollcall.goclient.GetMapResponse
+	(*GetCallStatsRequest)(nil),     // 67: rollcall.goclient.GetCallStatsRequest
+	(*CallCounts)(nil),              // 68: rollcall.goclient.CallCounts
+	(*VersionStats)(nil),            // 69: rollcall.goclient.VersionStats
+	(*GetCallStatsResponse)(nil),    // 70: rollcall.goclient.GetCallStatsResponse
+	(*RecentStats)(nil),             // 71: rollcall.goclient.RecentStats
+	(*RecentFigures)(nil),           // 72: rollcall.goclient.RecentFigures
+	(*ListHostsRequest)(nil),        // 73: rollcall.goclient.ListHostsRequest
+	(*HostSummary)(nil),             // 74: rollcall.goclient.HostSummary
+	(*ZoneSummary)(nil),             // 75: rollcall.goclient.ZoneSummary
+	(*ListHostsResponse)(nil),       // 76: rollcall.goclient.ListHostsResponse
+	(*SearchInstancesRequest)(nil),  // 77: rollcall.goclient.SearchInstancesRequest
+	(*ServiceMatch)(nil),            // 78: rollcall.goclient.ServiceMatch
+	(*SearchInstancesResponse)(nil), // 79: rollcall.goclient.SearchInstancesResponse
+	(*ListDrainsRequest)(nil),       // 80: rollcall.goclient.ListDrainsRequest
+	(*ServiceDrain)(nil),            // 81: rollcall.goclient.ServiceDrain
+	(*ListDrainsResponse)(nil),      // 82: rollcall.goclient.ListDrainsResponse
+	nil,                             // 83: rollcall.goclient.Target.MetadataEntry
+	(Consistency)(0),                // 84: rollcall.goclient.Consistency
+	(*InstanceFilter)(nil),          // 85: rollcall.goclient.InstanceFilter
+	(*ResponseHeader)(nil),          // 86: rollcall.goclient.ResponseHeader
+	(CheckFailure)(0),               // 87: rollcall.goclient.CheckFailure
+	(*InstanceView)(nil),            // 88: rollcall.goclient.InstanceView
+	(*Drain)(nil),                   // 89: rollcall.goclient.Drain
+	(*DrainSelector)(nil),           // 90: rollcall.goclient.DrainSelector
+	(*InstanceKey)(nil),             // 91: rollcall.goclient.InstanceKey
 }
 var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
-	83,  // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
-	84,  // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
-	85,  // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	84,  // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
+	85,  // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
+	86,  // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	8,   // 3: rollcall.goclient.ResolveResponse.endpoints:type_name -> rollcall.goclient.ResolvedEndpoint
 	11,  // 4: rollcall.goclient.FollowRequest.open:type_name -> rollcall.goclient.FollowOpen
 	7,   // 5: rollcall.goclient.FollowOpen.query:type_name -> rollcall.goclient.ResolveRequest
-	85,  // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	14,  // 7: rollcall.goclient.FollowResponse.targets:type_name -> rollcall.goclient.Target
+	86,  // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	15,  // 7: rollcall.goclient.FollowResponse.targets:type_name -> rollcall.goclient.Target
 	5,   // 8: rollcall.goclient.FollowResponse.fail_open:type_name -> rollcall.goclient.FailOpenMode
-	13,  // 9: rollcall.goclient.FollowResponse.rule:type_name -> rollcall.goclient.CallerRule
-	0,   // 10: rollcall.goclient.CallerRule.mode:type_name -> rollcall.goclient.CallerMode
-	8,   // 11: rollcall.goclient.Target.endpoint:type_name -> rollcall.goclient.ResolvedEndpoint
-	82,  // 12: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
-	83,  // 13: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
-	86,  // 14: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
-	87,  // 15: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
-	16,  // 16: rollcall.goclient.InstanceReport.lease:type_name -> rollcall.goclient.LeaseReport
-	17,  // 17: rollcall.goclient.InstanceReport.checks:type_name -> rollcall.goclient.CheckReport
-	85,  // 18: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	18,  // 19: rollcall.goclient.ExplainResponse.instances:type_name -> rollcall.goclient.InstanceReport
-	88,  // 20: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
-	22,  // 21: rollcall.goclient.ExplainResponse.fallback:type_name -> rollcall.goclient.FallbackReport
-	20,  // 22: rollcall.goclient.ExplainResponse.expiry:type_name -> rollcall.goclient.ExpiryReport
-	21,  // 23: rollcall.goclient.ExpiryReport.instances:type_name -> rollcall.goclient.MissingInstance
-	1,   // 24: rollcall.goclient.MissingInstance.state:type_name -> rollcall.goclient.MissingState
-	23,  // 25: rollcall.goclient.FallbackReport.places:type_name -> rollcall.goclient.FallbackPlace
-	89,  // 26: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	85,  // 27: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	89,  // 28: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	85,  // 29: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	28,  // 30: rollcall.goclient.Route.shares:type_name -> rollcall.goclient.VersionShare
-	30,  // 31: rollcall.goclient.Route.guard:type_name -> rollcall.goclient.Guard
-	2,   // 32: rollcall.goclient.Guard.state:type_name -> rollcall.goclient.GuardState
-	28,  // 33: rollcall.goclient.Guard.former:type_name -> rollcall.goclient.VersionShare
-	85,  // 34: rollcall.goclient.GetRolloutResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	43,  // 35: rollcall.goclient.GetRolloutResponse.policy:type_name -> rollcall.goclient.TrafficPolicy
-	33,  // 36: rollcall.goclient.GetRolloutResponse.progress:type_name -> rollcall.goclient.RolloutProgress
-	3,   // 37: rollcall.goclient.RolloutProgress.verdict:type_name -> rollcall.goclient.RolloutVerdict
-	34,  // 38: rollcall.goclient.RolloutProgress.canary:type_name -> rollcall.goclient.ComparedCalls
-	34,  // 39: rollcall.goclient.RolloutProgress.others:type_name -> rollcall.goclient.ComparedCalls
-	4,   // 40: rollcall.goclient.Zones.mode:type_name -> rollcall.goclient.ZoneMode
-	5,   // 41: rollcall.goclient.FailOpen.mode:type_name -> rollcall.goclient.FailOpenMode
-	29,  // 42: rollcall.goclient.SetPolicyRequest.route:type_name -> rollcall.goclient.Route
-	37,  // 43: rollcall.goclient.SetPolicyRequest.tls:type_name -> rollcall.goclient.ServiceTls
-	38,  // 44: rollcall.goclient.SetPolicyRequest.fallback:type_name -> rollcall.goclient.Fallback
-	39,  // 45: rollcall.goclient.SetPolicyRequest.fail_open:type_name -> rollcall.goclient.FailOpen
-	35,  // 46: rollcall.goclient.SetPolicyRequest.warm_up:type_name -> rollcall.goclient.WarmUp
-	36,  // 47: rollcall.goclient.SetPolicyRequest.zones:type_name -> rollcall.goclient.Zones
-	85,  // 48: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	83,  // 49: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	29,  // 50: rollcall.goclient.TrafficPolicy.route:type_name -> rollcall.goclient.Route
-	37,  // 51: rollcall.goclient.TrafficPolicy.tls:type_name -> rollcall.goclient.ServiceTls
-	38,  // 52: rollcall.goclient.TrafficPolicy.fallback:type_name -> rollcall.goclient.Fallback
-	39,  // 53: rollcall.goclient.TrafficPolicy.fail_open:type_name -> rollcall.goclient.FailOpen
-	35,  // 54: rollcall.goclient.TrafficPolicy.warm_up:type_name -> rollcall.goclient.WarmUp
-	36,  // 55: rollcall.goclient.TrafficPolicy.zones:type_name -> rollcall.goclient.Zones
-	85,  // 56: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	43,  // 57: rollcall.goclient.ListPoliciesResponse.policies:type_name -> rollcall.goclient.TrafficPolicy
-	85,  // 58: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	85,  // 59: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	48,  // 60: rollcall.goclient.ListRemotesResponse.remotes:type_name -> rollcall.goclient.RemoteReport
-	22,  // 61: rollcall.goclient.ListRemotesResponse.active:type_name -> rollcall.goclient.FallbackReport
-	85,  // 62: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	51,  // 63: rollcall.goclient.ListWatchersResponse.watchers:type_name -> rollcall.goclient.Watcher
-	52,  // 64: rollcall.goclient.ListWatchersResponse.recent_callers:type_name -> rollcall.goclient.RecentCaller
-	90,  // 65: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
-	58,  // 66: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
-	57,  // 67: rollcall.goclient.CallDigest.reasons:type_name -> rollcall.goclient.CallReasons
-	58,  // 68: rollcall.goclient.CallDigest.pauses:type_name -> rollcall.goclient.LatencyBuckets
-	58,  // 69: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
-	57,  // 70: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
-	56,  // 71: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
-	59,  // 72: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
-	64,  // 73: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
-	6,   // 74: rollcall.goclient.MapArrow.security:type_name -> rollcall.goclient.EdgeSecurity
-	57,  // 75: rollcall.goclient.MapArrow.reasons:type_name -> rollcall.goclient.CallReasons
-	85,  // 76: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	63,  // 77: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
-	67,  // 78: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
-	67,  // 79: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
-	85,  // 80: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	68,  // 81: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
-	70,  // 82: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
-	71,  // 83: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
-	71,  // 84: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
-	71,  // 85: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
-	57,  // 86: rollcall.goclient.RecentFigures.reasons:type_name -> rollcall.goclient.CallReasons
-	83,  // 87: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	88,  // 88: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
-	88,  // 89: rollcall.goclient.ZoneSummary.drain:type_name -> rollcall.goclient.Drain
-	85,  // 90: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	73,  // 91: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
-	74,  // 92: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
-	83,  // 93: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	85,  // 94: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	77,  // 95: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
-	87,  // 96: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
-	88,  // 97: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
-	88,  // 98: rollcall.goclient.SearchInstancesResponse.zone_drain:type_name -> rollcall.goclient.Drain
-	83,  // 99: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	88,  // 100: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
-	85,  // 101: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	80,  // 102: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
-	7,   // 103: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	10,  // 104: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	15,  // 105: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	24,  // 106: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	26,  // 107: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	40,  // 108: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	42,  // 109: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	31,  // 110: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
-	45,  // 111: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	47,  // 112: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	50,  // 113: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	54,  // 114: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	60,  // 115: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	62,  // 116: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	66,  // 117: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
-	72,  // 118: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
-	76,  // 119: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
-	79,  // 120: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
-	9,   // 121: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	12,  // 122: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	19,  // 123: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	25,  // 124: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	27,  // 125: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	41,  // 126: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	44,  // 127: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	32,  // 128: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
-	46,  // 129: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	49,  // 130: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	53,  // 131: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	55,  // 132: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	61,  // 133: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	65,  // 134: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	69,  // 135: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
-	75,  // 136: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
-	78,  // 137: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
-	81,  // 138: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
-	121, // [121:139] is the sub-list for method output_type
-	103, // [103:121] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	14,  // 9: rollcall.goclient.FollowResponse.rule:type_name -> rollcall.goclient.CallerRule
+	13,  // 10: rollcall.goclient.FollowResponse.drained:type_name -> rollcall.goclient.DrainedInstances
+	0,   // 11: rollcall.goclient.CallerRule.mode:type_name -> rollcall.goclient.CallerMode
+	8,   // 12: rollcall.goclient.Target.endpoint:type_name -> rollcall.goclient.ResolvedEndpoint
+	83,  // 13: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
+	84,  // 14: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
+	87,  // 15: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
+	88,  // 16: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
+	17,  // 17: rollcall.goclient.InstanceReport.lease:type_name -> rollcall.goclient.LeaseReport
+	18,  // 18: rollcall.goclient.InstanceReport.checks:type_name -> rollcall.goclient.CheckReport
+	86,  // 19: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	19,  // 20: rollcall.goclient.ExplainResponse.instances:type_name -> rollcall.goclient.InstanceReport
+	89,  // 21: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
+	23,  // 22: rollcall.goclient.ExplainResponse.fallback:type_name -> rollcall.goclient.FallbackReport
+	21,  // 23: rollcall.goclient.ExplainResponse.expiry:type_name -> rollcall.goclient.ExpiryReport
+	22,  // 24: rollcall.goclient.ExpiryReport.instances:type_name -> rollcall.goclient.MissingInstance
+	1,   // 25: rollcall.goclient.MissingInstance.state:type_name -> rollcall.goclient.MissingState
+	24,  // 26: rollcall.goclient.FallbackReport.places:type_name -> rollcall.goclient.FallbackPlace
+	90,  // 27: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	86,  // 28: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	90,  // 29: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	86,  // 30: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	29,  // 31: rollcall.goclient.Route.shares:type_name -> rollcall.goclient.VersionShare
+	31,  // 32: rollcall.goclient.Route.guard:type_name -> rollcall.goclient.Guard
+	2,   // 33: rollcall.goclient.Guard.state:type_name -> rollcall.goclient.GuardState
+	29,  // 34: rollcall.goclient.Guard.former:type_name -> rollcall.goclient.VersionShare
+	86,  // 35: rollcall.goclient.GetRolloutResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	44,  // 36: rollcall.goclient.GetRolloutResponse.policy:type_name -> rollcall.goclient.TrafficPolicy
+	34,  // 37: rollcall.goclient.GetRolloutResponse.progress:type_name -> rollcall.goclient.RolloutProgress
+	3,   // 38: rollcall.goclient.RolloutProgress.verdict:type_name -> rollcall.goclient.RolloutVerdict
+	35,  // 39: rollcall.goclient.RolloutProgress.canary:type_name -> rollcall.goclient.ComparedCalls
+	35,  // 40: rollcall.goclient.RolloutProgress.others:type_name -> rollcall.goclient.ComparedCalls
+	4,   // 41: rollcall.goclient.Zones.mode:type_name -> rollcall.goclient.ZoneMode
+	5,   // 42: rollcall.goclient.FailOpen.mode:type_name -> rollcall.goclient.FailOpenMode
+	30,  // 43: rollcall.goclient.SetPolicyRequest.route:type_name -> rollcall.goclient.Route
+	38,  // 44: rollcall.goclient.SetPolicyRequest.tls:type_name -> rollcall.goclient.ServiceTls
+	39,  // 45: rollcall.goclient.SetPolicyRequest.fallback:type_name -> rollcall.goclient.Fallback
+	40,  // 46: rollcall.goclient.SetPolicyRequest.fail_open:type_name -> rollcall.goclient.FailOpen
+	36,  // 47: rollcall.goclient.SetPolicyRequest.warm_up:type_name -> rollcall.goclient.WarmUp
+	37,  // 48: rollcall.goclient.SetPolicyRequest.zones:type_name -> rollcall.goclient.Zones
+	86,  // 49: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	84,  // 50: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	30,  // 51: rollcall.goclient.TrafficPolicy.route:type_name -> rollcall.goclient.Route
+	38,  // 52: rollcall.goclient.TrafficPolicy.tls:type_name -> rollcall.goclient.ServiceTls
+	39,  // 53: rollcall.goclient.TrafficPolicy.fallback:type_name -> rollcall.goclient.Fallback
+	40,  // 54: rollcall.goclient.TrafficPolicy.fail_open:type_name -> rollcall.goclient.FailOpen
+	36,  // 55: rollcall.goclient.TrafficPolicy.warm_up:type_name -> rollcall.goclient.WarmUp
+	37,  // 56: rollcall.goclient.TrafficPolicy.zones:type_name -> rollcall.goclient.Zones
+	86,  // 57: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	44,  // 58: rollcall.goclient.ListPoliciesResponse.policies:type_name -> rollcall.goclient.TrafficPolicy
+	86,  // 59: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	86,  // 60: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	49,  // 61: rollcall.goclient.ListRemotesResponse.remotes:type_name -> rollcall.goclient.RemoteReport
+	23,  // 62: rollcall.goclient.ListRemotesResponse.active:type_name -> rollcall.goclient.FallbackReport
+	86,  // 63: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	52,  // 64: rollcall.goclient.ListWatchersResponse.watchers:type_name -> rollcall.goclient.Watcher
+	53,  // 65: rollcall.goclient.ListWatchersResponse.recent_callers:type_name -> rollcall.goclient.RecentCaller
+	91,  // 66: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
+	59,  // 67: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	58,  // 68: rollcall.goclient.CallDigest.reasons:type_name -> rollcall.goclient.CallReasons
+	59,  // 69: rollcall.goclient.CallDigest.pauses:type_name -> rollcall.goclient.LatencyBuckets
+	59,  // 70: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	58,  // 71: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
+	57,  // 72: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
+	60,  // 73: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
+	65,  // 74: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
+	6,   // 75: rollcall.goclient.MapArrow.security:type_name -> rollcall.goclient.EdgeSecurity
+	58,  // 76: rollcall.goclient.MapArrow.reasons:type_name -> rollcall.goclient.CallReasons
+	86,  // 77: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	64,  // 78: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
+	68,  // 79: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
+	68,  // 80: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
+	86,  // 81: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	69,  // 82: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
+	71,  // 83: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
+	72,  // 84: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
+	72,  // 85: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
+	72,  // 86: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
+	58,  // 87: rollcall.goclient.RecentFigures.reasons:type_name -> rollcall.goclient.CallReasons
+	84,  // 88: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	89,  // 89: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
+	89,  // 90: rollcall.goclient.ZoneSummary.drain:type_name -> rollcall.goclient.Drain
+	86,  // 91: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	74,  // 92: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	75,  // 93: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	84,  // 94: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	86,  // 95: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	78,  // 96: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	88,  // 97: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	89,  // 98: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
+	89,  // 99: rollcall.goclient.SearchInstancesResponse.zone_drain:type_name -> rollcall.goclient.Drain
+	84,  // 100: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	89,  // 101: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	86,  // 102: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	81,  // 103: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	7,   // 104: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	10,  // 105: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	16,  // 106: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	25,  // 107: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	27,  // 108: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	41,  // 109: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	43,  // 110: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	32,  // 111: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
+	46,  // 112: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	48,  // 113: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	51,  // 114: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	55,  // 115: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	61,  // 116: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	63,  // 117: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	67,  // 118: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	73,  // 119: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	77,  // 120: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	80,  // 121: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	9,   // 122: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	12,  // 123: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	20,  // 124: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	26,  // 125: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	28,  // 126: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	42,  // 127: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	45,  // 128: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	33,  // 129: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
+	47,  // 130: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	50,  // 131: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	54,  // 132: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	56,  // 133: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	62,  // 134: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	66,  // 135: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	70,  // 136: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	76,  // 137: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	79,  // 138: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	82,  // 139: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	122, // [122:140] is the sub-list for method output_type
+	104, // [104:122] is the sub-list for method input_type
+	104, // [104:104] is the sub-list for extension type_name
+	104, // [104:104] is the sub-list for extension extendee
+	0,   // [0:104] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }
@@ -7052,8 +7118,8 @@ func file_rollcall_goclient_traffic_proto_init() {
 		(*FollowRequest_Ack)(nil),
 		(*FollowRequest_Cancel)(nil),
 	}
-	file_rollcall_goclient_traffic_proto_msgTypes[22].OneofWrappers = []any{}
-	file_rollcall_goclient_traffic_proto_msgTypes[33].OneofWrappers = []any{
+	file_rollcall_goclient_traffic_proto_msgTypes[23].OneofWrappers = []any{}
+	file_rollcall_goclient_traffic_proto_msgTypes[34].OneofWrappers = []any{
 		(*SetPolicyRequest_Route)(nil),
 		(*SetPolicyRequest_Tls)(nil),
 		(*SetPolicyRequest_Fallback)(nil),
@@ -7067,7 +7133,7 @@ func file_rollcall_goclient_traffic_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rollcall_goclient_traffic_proto_rawDesc), len(file_rollcall_goclient_traffic_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   76,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

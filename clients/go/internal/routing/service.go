@@ -162,7 +162,7 @@ func (s *Service) Update(answer *pb.FollowResponse, problem error) (keeping bool
 		}
 		s.kept, s.keptTotal = slices.Clone(s.targets), calledShare(s.targets)
 	}
-	if !failsOpen(answer) || s.selectsRole && len(answer.Targets) > 0 || !time.Now().Before(s.keptUntil) {
+	if !failsOpen(answer) || answer.Drained.GetTooMany() || s.selectsRole && len(answer.Targets) > 0 || !time.Now().Before(s.keptUntil) {
 		s.kept = nil
 	}
 	s.answer, s.problem = answer, problem
@@ -252,11 +252,11 @@ func (s *Service) withKept(fresh []*Target) []*Target {
 	for _, t := range fresh {
 		listed[t.HostPort], groups = true, max(groups, t.groupID+1)
 	}
-	s.kept = slices.DeleteFunc(s.kept, func(t *Target) bool {
-		return listed[t.HostPort] || slices.ContainsFunc(s.answer.Excluded, func(line string) bool {
-			return strings.HasPrefix(line, t.Endpoint.GetId()+": drain")
-		})
-	})
+	drained := map[string]bool{}
+	for _, id := range drainedIDs(s.answer) {
+		drained[id] = true
+	}
+	s.kept = slices.DeleteFunc(s.kept, func(t *Target) bool { return listed[t.HostPort] || drained[t.Endpoint.Id] })
 	if len(s.kept) == 0 {
 		return fresh
 	}

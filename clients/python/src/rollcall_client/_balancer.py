@@ -13,6 +13,7 @@ from . import _limits as limits
 from . import _wire as wire
 from ._config import Address
 from ._cost import Cost
+from ._released_members import drained_ids
 
 T = TypeVar("T")
 _GOLDEN_RATIO = (math.sqrt(5) - 1) / 2
@@ -149,11 +150,11 @@ class Balancer:
             server.priority, server.share = each.priority, max(1, each.share)
             server.group = (self._cluster_id, each.group)
             self._fresh.append(server)
-        if not self._fails_open or (self._selects_role and self._fresh):
+        if not self._fails_open or answer.drained.too_many or (self._selects_role and self._fresh):
             self._kept = []
         elif self._kept:
             listed = {server.target.authority for server in self._fresh}
-            drained = {line.partition(": ")[0] for line in answer.excluded if ": drain" in line}
+            drained = drained_ids(answer)
             self._kept = [
                 server
                 for server in self._kept

@@ -380,7 +380,8 @@ class FollowResponse(_message.Message):
     excluded: _containers.RepeatedScalarFieldContainer[str]
     warm_up_ms: int
     rule: CallerRule
-    def __init__(self, follow_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., sequence: _Optional[int] = ..., targets: _Optional[_Iterable[_Union[Target, _Mapping]]] = ..., degraded: _Optional[bool] = ..., why_empty: _Optional[str] = ..., error_status: _Optional[bytes] = ..., fail_open: _Optional[_Union[FailOpenMode, str]] = ..., stale_clusters: _Optional[_Iterable[str]] = ..., excluded: _Optional[_Iterable[str]] = ..., warm_up_ms: _Optional[int] = ..., rule: _Optional[_Union[CallerRule, _Mapping]] = ...) -> None: ...
+    drained: DrainedInstances
+    def __init__(self, follow_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., sequence: _Optional[int] = ..., targets: _Optional[_Iterable[_Union[Target, _Mapping]]] = ..., degraded: _Optional[bool] = ..., why_empty: _Optional[str] = ..., error_status: _Optional[bytes] = ..., fail_open: _Optional[_Union[FailOpenMode, str]] = ..., stale_clusters: _Optional[_Iterable[str]] = ..., excluded: _Optional[_Iterable[str]] = ..., warm_up_ms: _Optional[int] = ..., rule: _Optional[_Union[CallerRule, _Mapping]] = ..., drained: _Optional[_Union[DrainedInstances, _Mapping]] = ...) -> None: ...
 
 class ReportCallsRequest(_message.Message):
     namespace: str
@@ -616,6 +617,11 @@ class CallerRule(_message.Message):
     server_name: str
     cluster_id: str
     def __init__(self, mode: _Optional[_Union[CallerMode, str]] = ..., identity: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., server_name: _Optional[str] = ..., cluster_id: _Optional[str] = ...) -> None: ...
+
+class DrainedInstances(_message.Message):
+    ids: _containers.RepeatedScalarFieldContainer[str]
+    too_many: bool
+    def __init__(self, ids: _Optional[_Iterable[str]] = ..., too_many: _Optional[bool] = ...) -> None: ...
 
 class CallDigest(_message.Message):
     namespace: str

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type CallableSet, isCallable } from '../../../domain/routing/callable-set.ts';
+import { type CallableSet, isCallable, isDrained } from '../../../domain/routing/callable-set.ts';
 import { routingAnswer } from '../../../domain/routing/routing.ts';
 import type { Candidate } from '../../routing/candidate.ts';
 import { clusterKeyOf, type ClusterQuery, type ClusterView } from '../../routing/cluster-view.ts';
@@ -39,6 +39,8 @@ interface Generation extends Evaluation {
 
 /** By rollcall.v1.InstanceStatus. */
 const statusNames = [undefined, 'starting', undefined, 'draining', 'down'];
+/** The tag and the length of an id, which is ASCII. */
+const idOverheadBytes = 3;
 
 /** Encodes the answer to a query once for all its follows, and only when one of them is about to send. */
 export class AnswerFeed {
@@ -110,6 +112,7 @@ function describeService(clusters: ClusterView, query: ClusterQuery, service: Se
       .filter(({ isPending, isStale, isUnheard }) => isStale || (isUnheard && !isPending))
       .map(({ cluster }) => cluster),
     excluded: excludedFrom(set),
+    drained: drainedOf(set),
     warmUpMs: clusters.warmUpMsOf(query),
     rule: rule && { ...rule, callers: [] },
   };
@@ -123,6 +126,14 @@ function whyEmpty(query: ClusterQuery, { registered }: ServiceSet): string {
   return `no instance of ${service} can be called${detail}; \`rollcall ${command}${option}\` says why`;
 }
 
+/** Sends all ids or none, since a client would keep calling an instance that a partial list omits. */
+function drainedOf({ registered }: CallableSet<Candidate>): Answer['drained'] {
+  const ids = registered.filter(isDrained).map(({ id }) => id);
+  const bytes = ids.reduce((sum, id) => sum + id.length + idOverheadBytes, 0);
+  return bytes > followLimits.drainedBytesMax ? { ids: [], tooMany: true } : { ids, tooMany: false };
+}
+
+/** Libraries up to version 0.2.0 look for "ID: drain" in these lines. */
 function excludedFrom({ failedOpen, registered }: CallableSet<Candidate>): string[] {
   return registered
     .filter((instance) => !isCallable(instance) && !failedOpen.has(instance.id))

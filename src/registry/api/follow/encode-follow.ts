@@ -32,6 +32,7 @@ const empty: FollowResponse = {
   excluded: [],
   warmUpMs: 0,
   rule: undefined,
+  drained: undefined,
 };
 
 /** Returns the number of targets that fit instead, if the answer is longer than `bytesMax`. */

@@ -3,6 +3,8 @@ export const followLimits = {
   followsMax: 200_000,
   /** Larger answers become a subset. */
   answerBytesMax: 1024 * 1024,
+  /** The part of an answer for the ids of drained instances. */
+  drainedBytesMax: 256 * 1024,
   /** Encoded answers that a member keeps for other follows of the same query. */
   cacheBytesMax: 32 * 1024 * 1024,
   preferMax: 8,

@@ -61,14 +61,13 @@ final class KeptTargets {
       keep(targets());
     }
     last = answer;
-    if (!failsOpen(answer) || selectsRole && answer.getTargetsCount() > 0) {
+    if (!failsOpen(answer) || answer.getDrained().getTooMany() || selectsRole && answer.getTargetsCount() > 0) {
       kept.clear();
     }
     if (!kept.isEmpty()) {
       answer.getTargetsList().forEach(target -> drop(Destination.of(target).authority()));
-      for (String line : answer.getExcludedList()) {
-        kept.values().removeIf(target -> line.startsWith(target.getEndpoint().getId() + ": drain"));
-      }
+      Set<String> drained = ReleasedMembers.drainedIds(answer);
+      kept.values().removeIf(target -> drained.contains(target.getEndpoint().getId()));
     }
   }
 

@@ -1,0 +1,45 @@
+// The size of routing answers in a service with 100,000 instances.
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { callableSet, defaultFailOpen } from '../../../src/domain/routing/callable-set.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { AnswerFeed } from '../../../src/registry/api/follow/answer-feed.ts';
+import { followLimits } from '../../../src/registry/api/follow/limits.ts';
+import type { Candidate } from '../../../src/registry/routing/candidate.ts';
+import type { ClusterQuery, ClusterView } from '../../../src/registry/routing/cluster-view.ts';
+
+function instance(i: number, drained: boolean): Candidate {
+  const endpoint = { name: 'main', protocol: 'http', address: `host-${i}`, port: 80 };
+  const state = { status: 0, failure: 0, incarnation: 1, weight: 100, version: '', zone: '' };
+  return { id: `web-${i}`.padEnd(20, 'x'), drained, ...endpoint, ...state };
+}
+
+it.each([
+  { drained: 11_000, targets: 8_192, listed: 11_000, tooMany: false },
+  { drained: 33_000, targets: 16_384, listed: 0, tooMany: true },
+])('stays within its limit with $drained drained instances', ({ drained, listed, targets, tooMany }) => {
+  const set = callableSet(Array.from({ length: 100_000 }, (_, i) => instance(i, i < drained)));
+  const clusters = {
+    read: () => ({ set }),
+    isPending: () => false,
+    follow: () => () => undefined,
+    sources: () => [],
+    callerRuleOf: () => undefined,
+    failOpenOf: () => defaultFailOpen,
+    warmUpMsOf: () => 0,
+  } as unknown as ClusterView;
+  const query = { namespace: 'default', service: 'web', matcher: { key: '' } } as ClusterQuery;
+  const subscription = new AnswerFeed(clusters).subscribe(
+    query,
+    { zone: '', seed: 'x', limit: Infinity },
+    () => undefined,
+  );
+  const { bytes } = must(subscription.read(), 'the answer');
+  const answer = rollcall.v1.FollowResponse.decode(bytes);
+  expect(bytes.length).toBeLessThanOrEqual(followLimits.answerBytesMax);
+  expect([answer.targets.length, answer.drained?.ids?.length, answer.drained?.tooMany]).toEqual([
+    targets,
+    listed,
+    tooMany,
+  ]);
+});
