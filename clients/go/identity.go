@@ -90,7 +90,7 @@ type serviceName struct{ namespace, name string }
 
 type heldRule struct {
 	rule   *pb.CallerRule
-	header *pb.ResponseHeader // Of the last response after which it was held.
+	header *pb.ResponseHeader // Of the response or the cache file from which it came.
 }
 
 // answered returns the rule that holds after an answer, and whether the answer is older and no stronger than that rule.
@@ -100,15 +100,16 @@ func (h *heldRules) answered(query routing.Query, answer *pb.FollowResponse) (ru
 	defer h.mu.Unlock()
 	key, cluster := serviceName{query.Namespace, query.Service}, answer.GetHeader().GetClusterId()
 	held := h.all[key]
-	if isOlder(answer.Header, held.header) {
+	if held.rule != nil && held.rule.ClusterId != cluster {
+		if answer.Rule.GetClusterId() != cluster {
+			return held.rule, false
+		}
+	} else if isOlder(answer.Header, held.header) {
 		if strength(answer.Rule) <= strength(held.rule) {
 			return held.rule, true
 		}
 		// The revision must not fall, also in the cache, or the member's next answer could weaken the rule.
 		answer.Header.Revision = held.header.Revision
-	}
-	if held.rule != nil && held.rule.ClusterId != cluster && answer.Rule.GetClusterId() != cluster {
-		return h.hold(key, held.rule, answer.Header), false
 	}
 	// From now on it follows this cluster, which may soon get a stronger rule back from a relay.
 	if answer.Rule != nil {

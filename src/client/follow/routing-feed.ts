@@ -16,7 +16,7 @@ import type { RoutingAnswer } from './routing-answer.ts';
 import { WatchRouting } from './watch-routing.ts';
 
 /**
- * A caller rule, with the response after which it was held.
+ * A caller rule, with the response or the cache file from which it came.
  * @internal
  */
 export type HeldRule = Pick<RoutingAnswer, 'clusterId' | 'revision' | 'rule'>;
@@ -29,7 +29,7 @@ export interface FeedParts {
   readonly follows: FollowStream;
   readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
   readonly cache: CacheFiles | undefined;
-  /** Of the services that have a rule. New resolvers start with it, also those without a cache file. */
+  /** Of the services that have a rule. All resolvers of a service share it. */
   readonly rules: Map<string, HeldRule>;
   readonly defaults: ClientDefaults;
   readonly clock: Clock;
@@ -174,10 +174,7 @@ export class RoutingFeed implements Follower {
       this.#closeWatch();
       this.#loaded = undefined;
     }
-    const { clusterId, rule } = answer;
-    const held = this.#heldRule();
-    const revision = latestRevision(answer, held);
-    this.#hold(isBehind(answer, held) ? held : { clusterId, revision, rule: heldAfter(held?.rule, rule, clusterId) });
+    this.#hold(heldRuleAfter(this.#heldRule(), answer));
     this.#deliver(answer, ageMs, false);
   }
 
@@ -267,11 +264,10 @@ export class RoutingFeed implements Follower {
     this.#deliver(answer, watch.set.ageMs ?? 0, false);
   }
 
-  /** Before the first answer, the stronger of the client's and the cache file's: a new start must not weaken a rule. */
+  /** The client's rule. Before the first answer, a stronger one of the cache file: a restart must not weaken it. */
   #heldRule(): HeldRule | undefined {
-    if (this.#last !== undefined) return this.#held;
     const shared = this.#parts.rules.get(this.#ruleKey);
-    const cached = this.#cache?.read({ isQuiet: true })?.value;
+    const cached = this.#last === undefined ? this.#cache?.read({ isQuiet: true })?.value : undefined;
     return strengthOf(cached) > strengthOf(shared) ? cached : shared;
   }
 
@@ -323,13 +319,18 @@ function targetsAfter(before: RoutingAnswer['targets'], { staleClusters, targets
 }
 
 /** A stale read may come from a member that has not yet applied the held rule. A stronger rule still counts. */
-function isBehind(answer: RoutingAnswer, held: HeldRule | undefined): boolean {
-  return answer.revision < latestRevision(answer, held) && strengthOf(answer) <= strengthOf(held);
+function heldRuleAfter(held: HeldRule | undefined, answer: RoutingAnswer): HeldRule | undefined {
+  const { clusterId } = answer;
+  const revision = latestRevision(answer, held);
+  if (answer.revision < revision && strengthOf(answer) <= strengthOf(held)) return held;
+  const rule = heldAfter(held?.rule, answer.rule, clusterId);
+  return rule === held?.rule ? held : { clusterId, revision, rule };
 }
 
 /** The revision of a held rule never falls, or the next response of a member that is behind could weaken it. */
 function latestRevision({ clusterId, revision }: RoutingAnswer, held: HeldRule | undefined): number {
-  return held?.rule !== undefined && held.clusterId === clusterId ? Math.max(revision, held.revision) : revision;
+  const isComparable = held?.rule?.clusterId === clusterId && held.clusterId === clusterId;
+  return isComparable ? Math.max(revision, held.revision) : revision;
 }
 
 function strengthOf(held: HeldRule | undefined): number {

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { isDeepStrictEqual } from 'node:util';
 import { balancerBounds } from '../../domain/balance/balancer.ts';
 import { completeOutcome, isErrorReason, isRejectionReason, type Outcome } from '../../domain/balance/outcome.ts';
 import { RoutedBalancer } from '../../domain/balance/routed-balancer.ts';
@@ -414,17 +415,18 @@ export class ServiceResolver {
     const { cluster, namespace } = this.#options;
     if (!cluster) this.#meter ??= this.#parts.reporter?.meterOf({ namespace, service: this.service });
     if (this.#meter !== undefined && this.#options.policy === 'consistent-hash') this.#meter.byKey = true;
+    const hasNewRule = !isDeepStrictEqual(answer.rule, this.#answer?.rule);
     this.#answer = answer;
     this.security.obey(answer.rule);
     this.#kept.update(answer);
     this.#startTimer.cancel();
     this.#settle?.resolve();
-    this.#update();
+    this.#update(hasNewRule);
     // Last, so that aborted calls retry with the new targets.
     this.#clusters.update(answer.staleClusters);
   }
 
-  #update(): void {
+  #update(hasNewRule = false): void {
     const targets = this.#kept.targets();
     const isKeeping = this.#kept.size > 0;
     this.#balancer.update(targets, this.#parts.clock.monotonicMs());
@@ -443,8 +445,8 @@ export class ServiceResolver {
       ({ protocol }, i) => protocol !== gatewayProtocol && (targets[i]?.priority ?? 0) < priorities.standbyCluster,
     );
     if (this.#closed) return;
-    // Keep the previous cache file until the new cluster knows the kept targets.
-    if (this.#answer !== undefined && !isKeeping) this.#feed.save(this.#answer);
+    // Keep the previous cache file until the new cluster knows the kept targets, unless its rule is outdated.
+    if (this.#answer !== undefined && (!isKeeping || hasNewRule)) this.#feed.save(this.#answer);
     callListener(() => this.#options.onChange?.());
   }
 

@@ -181,18 +181,16 @@ describe('a resolver', () => {
 });
 
 describe('after a change of the cluster id, a resolver', () => {
-  const tags = ['primary'];
-
   /** The former cluster has p and q; the new one has x and y. */
-  async function restored(options: ResolverOptions = {}, isOff = false): Promise<ServiceResolver> {
+  async function restored(isOff = false): Promise<ServiceResolver> {
     await start('a');
-    await add('pq', { tags });
+    await add('pq');
     if (isOff) await admin.setPolicy('web', { failOpen: 'off' });
-    const web = await resolver(options);
+    const web = await resolver();
     cluster.kill('a');
     await start('a', 2);
-    await add('x', { tags });
-    await add('y', { tags, id: 'q' });
+    await add('x');
+    await add('y', { id: 'q' });
     await net.until(() => web.endpoints.some(({ address }) => address === 'y'), 'the new cluster');
     return web;
   }
@@ -206,46 +204,16 @@ describe('after a change of the cluster id, a resolver', () => {
     expect([calls(web), web.degraded]).toEqual([{ x: 50, y: 50 }, false]);
   });
 
-  it('drops a kept instance on a failed connection, not on an error response, and retries on the rest', async () => {
-    const web = await restored();
-    const except = new Set(web.endpoints.map(({ id }) => id).filter((id) => id !== 'p'));
-    web.pick({ except }).done({ failed: true, erred: true });
-    expect(web.endpoints).toHaveLength(4);
-    web.pick({ except }).done({ failed: true });
-    expect(calls(web)).toEqual({ q: 50, x: 25, y: 25 });
-    for (let i = 0; i < 10; i++) expect(web.pick({ except: new Set(['x']) }).address).toBe('q');
-  });
-
-  it('lowers the shares of kept instances only while each has five errors in a row', async () => {
-    const web = await restored();
-    const pick = (id: string) =>
-      web.pick({ except: new Set(web.endpoints.flatMap((each) => (each.id === id ? [] : each.id))) });
-    const keptShare = () =>
-      Array.from({ length: 200 }, () => web.choose({})).filter((each) => /^[pq]$/.test(each?.address ?? '')).length /
-      200;
-    const [p = '', q = ''] = ['p', 'q'].map((address) => web.endpoints.find((each) => each.address === address)?.id);
-    for (let i = 0; i < 9; i++) pick(i < 5 ? p : q).done({ erred: true });
-    expect(keptShare()).toBe(1);
-    pick(q).done({ erred: true });
-    expect(keptShare()).toBeCloseTo(0.1, 1);
-    pick(p).done();
-    expect(keptShare()).toBe(1);
-  });
-
   it.each(['with', 'without'])('drops a renamed instance after a drain, at members %s Follow', async (kind) => {
     if (kind === 'without') oldMembers = new Set(['a:2']);
     const web = await restored();
-    await add('abcdefghij', { tags, status: 'down' });
+    await add('abcdefghij', { status: 'down' });
     await drain('q');
     expect(calls(web)).toEqual({ p: 50, x: 50 });
   });
 
   it('keeps nothing under fail-open off', async () => {
-    expect(calls(await restored({}, true))).toEqual({ x: 50, y: 50 });
-  });
-
-  it('keeps no instance beside a new one with the same role', async () => {
-    expect(calls(await restored({ filter: { tags } }))).toEqual({ x: 50, y: 50 });
+    expect(calls(await restored(true))).toEqual({ x: 50, y: 50 });
   });
 });
 

@@ -1,11 +1,14 @@
 // Which caller rule the resolvers of one client obey.
 import { beforeEach, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { SeededRandom } from '../../../src/base/random.ts';
 import { ClientDefaults } from '../../../src/client/client-defaults.ts';
 import type { RoutingAnswer } from '../../../src/client/follow/routing-answer.ts';
 import { type FeedParts, RoutingFeed } from '../../../src/client/follow/routing-feed.ts';
 import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
-import type { CallerMode, CallerRule } from '../../../src/domain/security/caller-rule.ts';
+import { type ResolverParts, ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
+import { type CallerMode, callerModeOf, type CallerRule } from '../../../src/domain/security/caller-rule.ts';
+import { readText } from '../../kit/project/project.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 
 let net: VirtualNetwork;
@@ -18,7 +21,14 @@ beforeEach(() => {
   cached = undefined;
   const file = { read: () => cached && { value: cached, ageMs: 0 }, write: (value: RoutingAnswer) => (cached = value) };
   const defaults = new ClientDefaults({});
-  parts = { clock: net.clock, defaults, rules: new Map(), cache: { file: () => file } } as unknown as FeedParts;
+  const follows = { restart: () => undefined };
+  parts = {
+    clock: net.clock,
+    defaults,
+    follows,
+    rules: new Map(),
+    cache: { file: () => file },
+  } as unknown as FeedParts;
 });
 
 function answerOf(clusterId: string, revision: number, mode?: CallerMode, setBy = clusterId): RoutingAnswer {
@@ -35,10 +45,37 @@ function feedOf(options: ResolverOptions = {}): (answer: RoutingAnswer) => Calle
   const feed = new RoutingFeed('web', { caller: 'test', ...options }, parts, listener);
   return (answer) => {
     feed.answered(answer, 0);
+    // A feed reads an outdated answer again before it accepts it.
+    if (last?.revision !== answer.revision) feed.answered(answer, 0);
     feed.save(must(last, 'answer'));
     return last?.rule?.mode;
   };
 }
+
+interface Response {
+  cluster: string;
+  revision: number;
+  rule?: { mode: CallerMode | 'unknown'; cluster: string };
+}
+
+const vectors = JSON.parse(readText('test/golden/held-rules.json')) as {
+  name: string;
+  steps: { query?: string; cached?: Response; response: Response; holds: CallerMode }[];
+}[];
+
+function fromVector({ cluster, revision, rule }: Response): RoutingAnswer {
+  return answerOf(cluster, revision, rule?.mode === 'unknown' ? callerModeOf(99) : rule?.mode, rule?.cluster);
+}
+
+it.each(vectors)('$name', ({ steps }) => {
+  const feeds = new Map<string, ReturnType<typeof feedOf>>();
+  for (const [i, { cached: file, holds, query = 'a', response }] of steps.entries()) {
+    cached = file && fromVector(file);
+    const respond = feeds.get(query) ?? feedOf({ filter: { tags: [query] } });
+    feeds.set(query, respond);
+    expect(respond(fromVector(response)) ?? 'open', `step ${i}`).toBe(holds);
+  }
+});
 
 it('keeps the cached rule while a member is behind the cache file', () => {
   cached = answerOf('old', 100, 'enforce');
@@ -49,33 +86,9 @@ it('keeps the cached rule while a member is behind the cache file', () => {
   expect(cached).toEqual(answerOf('old', 101));
 });
 
-it.each([
-  ['a loss of data', answerOf('new', 5)],
-  ['a restore', answerOf('new', 500, 'open', 'old')],
-  ['a response of a member that is behind', answerOf('old', 50)],
-])('gives a new query without a cache file the held rule after %s', (_what, answer) => {
+it('holds the rules of namespaces apart', () => {
   feedOf()(answerOf('old', 100, 'enforce'));
-  expect(feedOf({ isTemporary: true, filter: { tags: ['a'] } })(answer)).toBe('enforce');
-  expect(feedOf({ isTemporary: true, namespace: 'other' })(answer)).toBe(answer.rule?.mode);
-});
-
-it('forgets a rule that its cluster has removed', () => {
-  const respond = feedOf();
-  respond(answerOf('old', 100, 'enforce'));
-  respond(answerOf('old', 101));
-  expect(feedOf({ isTemporary: true })(answerOf('new', 5))).toBeUndefined();
-});
-
-it('prefers a cached rule to a restored open one that another resolver holds', () => {
-  cached = answerOf('old', 100, 'enforce');
-  const restored = answerOf('new', 500, 'open', 'old');
-  feedOf({ isTemporary: true })(restored);
-  expect(feedOf()(restored)).toBe('enforce');
-});
-
-it('takes a stronger rule from a member that is behind', () => {
-  cached = answerOf('old', 100, 'open');
-  expect(feedOf()(answerOf('old', 50, 'enforce'))).toBe('enforce');
+  expect(feedOf({ isTemporary: true, namespace: 'other' })(answerOf('new', 5))).toBeUndefined();
 });
 
 it('keeps the held revision with a stronger rule from a member that is behind', () => {
@@ -83,4 +96,16 @@ it('keeps the held revision with a stronger rule from a member that is behind', 
   const respond = feedOf();
   expect([respond(answerOf('old', 50, 'enforce')), respond(answerOf('old', 60))]).toEqual(['enforce', 'enforce']);
   expect(cached).toEqual(answerOf('old', 100, 'enforce'));
+});
+
+it('replaces the cache file while it keeps targets only if the rule changes', () => {
+  let feed: RoutingFeed | undefined;
+  const follows = { add: (added: RoutingFeed) => (feed = added) };
+  void new ServiceResolver('web', {}, { ...parts, follows, random: new SeededRandom(1) } as unknown as ResolverParts);
+  const endpoint = { id: 'a', address: 'a', port: 80, protocol: 'http', name: '', weight: 1, zone: '', version: '' };
+  feed?.answered({ ...answerOf('old', 100), targets: [{ priority: 0, share: 1, group: 0, ...endpoint }] }, 0);
+  feed?.answered(answerOf('new', 1), 0);
+  expect(cached?.clusterId).toBe('old');
+  feed?.answered(answerOf('new', 2, 'enforce'), 0);
+  expect(cached?.rule?.mode).toBe('enforce');
 });

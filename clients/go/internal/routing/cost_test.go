@@ -1,9 +1,7 @@
 package routing
 
 import (
-	"encoding/json"
 	"math"
-	"os"
 	"testing"
 	"time"
 
@@ -17,15 +15,7 @@ type vectorStep struct {
 }
 
 func TestSharedVectors(t *testing.T) {
-	text, err := os.ReadFile("../../../../test/golden/slow-instance.json")
-	Check(t, err)
-	var cases []struct {
-		Name  string
-		Steps []vectorStep
-	}
-	Check(t, json.Unmarshal(text, &cases))
-	Equal(t, len(cases) > 0, true)
-	for _, each := range cases {
+	for _, each := range Vectors[vectorStep](t, "slow-instance") {
 		t.Run(each.Name, func(t *testing.T) { replay(t, each.Steps) })
 	}
 }

@@ -31,16 +31,16 @@ const (
 	maxCancelTime = time.Second
 	// So many targets without a connection, and no success between them, make a larger group unreachable.
 	maxUnconnected = 10
-	// After its avoidance, a target gets a part of its share until a call succeeds, or the trial ends.
-	trialShare = 0.1
-	trialTime  = 10 * time.Second
+	// After its avoidance, a target returns slowly, so that few calls are at risk if it still fails.
+	slowStartShare = 0.1
+	slowStartTime  = 10 * time.Second
 )
 
 // health is the record of an instance, which lasts across answers.
 type health struct {
 	errors, avoidances        int    // Since the last success.
 	lastSuccess, failingSince uint64 // By Service.outcomes.
-	avoidUntil, trialUntil    time.Time
+	avoidUntil                time.Time
 	avoided                   bool
 	unconnected               bool // The last attempt.
 	named, timedOut           atomic.Bool
@@ -71,11 +71,11 @@ func (s *Service) Done(t *Target, call Attempt, outcome Outcome, reason figures.
 		h.unconnected, s.refreshAt = unconnected, time.Time{}
 	}
 	if outcome.IsSuccess() {
-		if h.avoidances > 0 || s.hasUnreachable {
+		if s.hasUnreachable {
 			s.refreshAt = time.Time{}
 		}
 		recovered := h.errors >= outlierErrors
-		h.errors, h.avoidances, h.lastSuccess, h.trialUntil = 0, 0, s.outcomes, time.Time{}
+		h.errors, h.avoidances, h.lastSuccess = 0, 0, s.outcomes
 		if recovered && len(s.kept) > 0 {
 			s.rebuild()
 		}
@@ -86,7 +86,7 @@ func (s *Service) Done(t *Target, call Attempt, outcome Outcome, reason figures.
 	}
 	if !now.Before(h.avoidUntil) && (outcome != Erred || t.isOutlier()) {
 		h.avoidUntil = now.Add(min(minAvoidance<<min(h.avoidances, 5), maxAvoidance))
-		h.trialUntil, h.failingSince = h.avoidUntil.Add(trialTime), s.outcomes
+		h.failingSince = s.outcomes
 		h.avoidances++
 		s.refreshAt = time.Time{}
 	}

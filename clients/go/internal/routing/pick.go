@@ -169,7 +169,9 @@ func (s *Service) refresh(now time.Time) {
 	s.reachable, s.hasUnreachable = wheel[*group]{position: s.reachable.position}, false
 	for _, t := range s.targets {
 		due(t.health.avoidUntil)
-		due(t.health.trialUntil)
+		if t.weight(now) < t.share {
+			due(now.Add(time.Second))
+		}
 		if t == t.group.targets[0] {
 			t.group.markAvoided(now)
 			t.group.fillWheel(now)
@@ -245,10 +247,7 @@ func (g *group) fillWheel(now time.Time) {
 }
 
 func (t *Target) weight(now time.Time) float64 {
-	if t.health.trialUntil.After(now) {
-		return t.share * trialShare
-	}
-	return t.share
+	return t.share * min(1, max(slowStartShare, float64(now.Sub(t.health.avoidUntil))/float64(slowStartTime)))
 }
 
 // wheel draws items by weight. It advances by the golden ratio, which spreads even a few draws evenly.

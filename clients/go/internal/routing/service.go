@@ -150,6 +150,12 @@ func (s *Service) Problem() error {
 func (s *Service) Update(answer *pb.FollowResponse, problem error) (keeping bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if answer != nil && len(answer.Targets) == 0 {
+		// A restarted member has no instances of a cluster that it cannot reach, although they may still work.
+		answer.Targets = slices.DeleteFunc(slices.Clone(s.answer.GetTargets()), func(t *pb.Target) bool {
+			return !slices.Contains(answer.StaleClusters, t.Endpoint.GetCluster())
+		})
+	}
 	if failsOpen(s.answer) && s.answer.GetHeader().GetClusterId() != answer.GetHeader().GetClusterId() {
 		if len(s.kept) == 0 {
 			s.keptUntil = time.Now().Add(keepTime)

@@ -16,6 +16,7 @@ from ._cost import Cost
 from ._released_members import drained_ids
 
 T = TypeVar("T")
+_STANDBY, _LAST_RESORT = 1, 2  # Priorities, as in the message Target.
 _GOLDEN_RATIO = (math.sqrt(5) - 1) / 2
 
 
@@ -62,7 +63,7 @@ class Server:
     kept: bool = False
     certified_by_name: bool = False
     errors: int = 0
-    errors_since: float = 0
+    errors_since: int = 0  # A position in the sequence of all outcomes.
     failures: int = 0
     avoided_until: float = -math.inf
     unconnected: bool = False  # The last attempt.
@@ -120,7 +121,9 @@ class Balancer:
         self._kept: list[Server] = []
         self._kept_total = 0.0
         self._kept_until = 0.0
-        self._succeeded: dict[tuple[str, int], float] = {}
+        self._fresh_are_called = True  # The kept targets leave them a share.
+        self._outcomes = 0
+        self._succeeded: dict[tuple[str, int], int] = {}
         self._avoided: set[Server] = set()
         self._unreachable: set[Server] = set()  # Of the unreachable groups.
         self._drawn: set[Server] = set()  # Of the other groups with a share.
@@ -141,13 +144,13 @@ class Balancer:
             self._keep(now)
         self._cluster_id = answer.header.cluster_id
         self._fails_open = answer.fail_open != wire.FAIL_OPEN_MODE_OFF
-        known = {(server.target, server.incarnation): server for server in self._fresh}
+        known = {(server.target, server.incarnation): server for server in self._kept + self._fresh}
         self._fresh = []
         for each in answer.targets:
             at = each.endpoint
             target = Target(at.id, at.address, at.port, at.protocol, at.version, at.zone)
             server = known.get((target, each.incarnation)) or Server(target, each.incarnation, at.cluster)
-            server.priority, server.share = each.priority, max(1, each.share)
+            server.priority, server.share, server.kept = each.priority, max(1, each.share), False
             server.group = (self._cluster_id, each.group)
             self._fresh.append(server)
         if not self._fails_open or answer.drained.too_many or (self._selects_role and self._fresh):
@@ -180,11 +183,11 @@ class Balancer:
 
         def rank(server: Server) -> tuple[int, ...]:
             return (
-                server in self._avoided,
-                server.kept == last.kept,  # Either the old or the new cluster may list many dead instances.
+                not (last.kept or (server.kept and server.priority == 0)),  # A backup may list many dead instances.
                 server.cluster == last.cluster != "",  # A remote cluster may be cut off as a whole.
                 server.group != last.group,
-                server.priority,
+                server in self._avoided,
+                server.priority if server.kept or self._fresh_are_called else max(server.priority, _LAST_RESORT),
                 server.avoided_until > now,
             )
 
@@ -203,21 +206,22 @@ class Balancer:
 
     def record(self, server: Server, outcome: Outcome, now: float, *, unconnected: bool = False) -> None:
         """`unconnected`: the connection or its handshake has failed."""
+        self._outcomes += 1
         if unconnected != server.unconnected or (server in self._unreachable and not unconnected):
             server.unconnected, self._valid_until = unconnected, -math.inf
         if outcome is Outcome.SUCCESS:
             if server.kept and server.errors >= limits.ERRORS_MAX:
                 self._valid_until = -math.inf
             server.errors = server.failures = 0
-            self._succeeded[server.group] = now
+            self._succeeded[server.group] = self._outcomes
             return
         if server.errors == 0:
-            server.errors_since = now
+            server.errors_since = self._outcomes
         server.errors += 1
         if server.kept and server.errors == limits.ERRORS_MAX:
             self._valid_until = -math.inf
         # If no other instance succeeds either, the requests or a shared dependency are at fault.
-        others_succeed = self._succeeded.get(server.group, -math.inf) > server.errors_since
+        others_succeed = self._succeeded.get(server.group, 0) > server.errors_since
         if outcome is Outcome.ERROR and not (server.errors >= limits.ERRORS_MAX and others_succeed):
             return
         if outcome is Outcome.NO_RESPONSE and server in self._kept:
@@ -226,17 +230,22 @@ class Balancer:
         elif now >= server.avoided_until:
             server.avoided_until = now + min(limits.AVOID_MAX, limits.AVOID_MIN * 2.0 ** min(server.failures, 16))
             server.failures += 1
-            server.errors_since = now
+            server.errors_since = self._outcomes
             self._valid_until = -math.inf
 
     def _keep(self, now: float) -> None:
         """A restored or empty cluster knows less than its callers, so the former targets keep their shares."""
         if not self.keeps_targets(now):
             self._kept, self._kept_until = [], now + limits.KEEP_TARGETS
+        for server in self._kept:
+            server.errors = 0
         scale = self._fresh_scale()
         for server in self._fresh:
             server.kept = True
-            server.share = max(1, server.share * scale)
+            if scale == 0:
+                server.priority = max(server.priority, _LAST_RESORT)
+            elif server.priority == 0:
+                server.share *= scale
         self._kept, self._fresh = self._kept + self._fresh, []
         self._kept_total = _called_share(self._kept)
 
@@ -259,6 +268,7 @@ class Balancer:
         works = any(server.priority == 0 and server.errors < limits.ERRORS_MAX for server in self._kept)
         kept_scale = 1 if works else limits.FAILING_KEPT_SHARE
         scale = self._fresh_scale(kept_scale)
+        self._fresh_are_called = scale > 0
         weights = [_called_share(group) * (kept_scale if kept else scale) for (_, kept), group in groups.items()]
         if groups and not any(weights):
             lowest = min(server.priority for server in self._fresh + self._kept)
@@ -278,7 +288,7 @@ class Balancer:
     def _is_unreachable(self, group: list[Server], now: float) -> bool:
         """Trying each server of a large group would use up the retries, so some stand for all."""
         down = [server for server in group if server.unconnected]
-        lately = [server for server in down if server.errors_since >= self._succeeded.get(server.group, -math.inf)]
+        lately = [server for server in down if server.errors_since > self._succeeded.get(server.group, 0)]
         enough = len(down) == len(group) or len(lately) >= limits.UNCONNECTED_MAX
         return enough and any(now < server.avoided_until for server in lately)
 
@@ -291,11 +301,19 @@ class Balancer:
                 self._valid_until = min(self._valid_until, change)
         usable = [server for server in group if server not in self._avoided]
         lowest = min(server.priority for server in usable)
-        usable = [server for server in usable if server.priority == lowest]
-        weights = {server: self._weight(server, now) for server in usable}
-        if self._pass_over_slow:
-            self._add_peers(weights)
-        return _Wheel(usable, list(weights.values()), self._random.random())
+        parts = {lowest: 1.0}
+        if lowest == 0:
+            near = limits.ZONE_HEADROOM * _count_called(usable) / _count_called(group)
+            if near < 1:
+                parts = {0: near, _STANDBY: 1 - near}
+        drawn: dict[Server, float] = {}
+        for priority, part in parts.items():
+            weights = {server: self._weight(server, now) for server in usable if server.priority == priority}
+            if self._pass_over_slow:
+                self._add_peers(weights)
+            total = sum(weights.values())
+            drawn.update((server, part * weight / total) for server, weight in weights.items())
+        return _Wheel(list(drawn), list(drawn.values()), self._random.random())
 
     def _add_peers(self, weights: dict[Server, float]) -> None:
         sides: dict[bool, dict[Server, float]] = {}
@@ -309,6 +327,10 @@ class Balancer:
     def _weight(server: Server, now: float) -> float:
         """An avoided target returns slowly, so that few calls are at risk if it still fails."""
         return server.share * max(limits.SLOW_START_SHARE, min(1, (now - server.avoided_until) / limits.SLOW_START))
+
+
+def _count_called(servers: list[Server]) -> int:
+    return sum(server.priority == 0 for server in servers)
 
 
 def _called_share(servers: list[Server], priority: int = 0) -> float:

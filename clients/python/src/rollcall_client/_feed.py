@@ -43,6 +43,11 @@ class Feed:
 
     def update(self, answer: wire.FollowResponse) -> None:
         """When this returns, no new call can use the former answer."""
+        if self.answer is not None and not answer.targets:
+            # A restarted member has no instances of a cluster that it cannot reach, although they may still work.
+            answer.targets.extend(
+                each for each in self.answer.targets if each.endpoint.cluster in answer.stale_clusters
+            )
         with self._mutex:
             self._balancer.update(answer, monotonic())
             self.answer = answer

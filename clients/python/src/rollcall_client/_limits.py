@@ -55,6 +55,7 @@ AVOID_MIN = 1.0
 AVOID_MAX = 30.0
 SLOW_START = 10.0
 SLOW_START_SHARE = 0.1
+ZONE_HEADROOM = 1.4  # Calls spill into other zones beyond this multiple of the usual load.
 
 # Slow instances
 SLOW_FACTOR = 3

@@ -19,7 +19,7 @@ def rule_of(answer: wire.FollowResponse | None) -> wire.CallerRule | None:
 
 class _Held(NamedTuple):
     rule: wire.CallerRule
-    header: wire.ResponseHeader  # Of the last response after which it was held.
+    header: wire.ResponseHeader  # Of the response or the cache file from which it came.
 
 
 class HeldRules:
@@ -37,15 +37,17 @@ class HeldRules:
         Neither a lagging member nor a restore or a loss of data, which change the cluster's id, may weaken a rule.
         """
         held, header = self._rules.get(service), answer.header
-        if held and header.cluster_id == held.header.cluster_id and header.revision < held.header.revision:
+        if held and held.rule.cluster_id != header.cluster_id:
+            if answer.rule.cluster_id != header.cluster_id:
+                answer.rule.CopyFrom(held.rule)
+                return True
+        elif held and header.cluster_id == held.header.cluster_id and header.revision < held.header.revision:
             if strength(rule_of(answer)) <= strength(held.rule):
                 answer.rule.CopyFrom(held.rule)
                 return False
             # The revision must not fall, also in the cache, or the member's next answer could weaken the rule.
             header.revision = held.header.revision
-        if held and header.cluster_id not in (held.rule.cluster_id, answer.rule.cluster_id):
-            answer.rule.CopyFrom(held.rule)
-        elif answer.HasField("rule"):
+        if answer.HasField("rule"):
             # From now on it follows this cluster, which may soon get a stronger rule back from a relay.
             answer.rule.cluster_id = header.cluster_id
         self._hold(service, answer)

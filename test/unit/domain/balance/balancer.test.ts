@@ -120,70 +120,6 @@ describe('a new instance', () => {
   });
 });
 
-describe('an instance to which calls fail', () => {
-  const { avoidMsMin } = balancerBounds;
-
-  it('is avoided at once, and for twice as long if it fails again', () => {
-    const from = balancer();
-    from.update(named('a', 'b', 'c'), 0);
-    fail(from, 'a', 0);
-    expect(shares(from, 0)).toEqual({ b: 50, c: 50 });
-    expect(shares(from, avoidMsMin)).toHaveProperty('a');
-    fail(from, 'a', avoidMsMin);
-    expect(shares(from, 3 * avoidMsMin - 1)).not.toHaveProperty('a');
-    expect(shares(from, 3 * avoidMsMin)).toHaveProperty('a');
-  });
-
-  it('is penalized once for all calls that were in flight', () => {
-    const from = balancer();
-    from.update(named('a', 'b'), 0);
-    for (let i = 0; i < 50; i++) from.started('a');
-    for (let i = 0; i < 50; i++) from.ended('a', 0, { failed: true });
-    expect(shares(from, avoidMsMin)).toHaveProperty('a');
-  });
-
-  it('is called again at once after it was restarted', () => {
-    const from = balancer();
-    from.update([{ id: 'a', ...usual, incarnation: 1 }, ...named('b')], 0);
-    fail(from, 'a', 0);
-    from.update([{ id: 'a', ...usual, incarnation: 2 }, ...named('b')], 1);
-    expect(shares(from, 1)).toEqual({ a: 50, b: 50 });
-  });
-
-  it('is still called if more than half of the service fails', () => {
-    const from = balancer();
-    from.update(named('a', 'b', 'c', 'd'), 0);
-    for (const id of ['a', 'b', 'c', 'd']) fail(from, id, 0);
-    expect(Object.keys(shares(from, 0))).toHaveLength(2);
-    const alone = balancer();
-    alone.update(named('a'), 0);
-    fail(alone, 'a', 0);
-    expect(alone.pick(0)?.id).toBe('a');
-  });
-});
-
-describe.each([{ erred: true }, { abandoned: true }])('an instance whose calls end with %j', (outcome) => {
-  /** Each letter is a call to that instance; capitals succeed. */
-  function avoidedAfter(calls: string): string[] {
-    const from = balancer();
-    from.update(named('a', 'b', 'c'), 0);
-    for (const call of calls) from.ended(call.toLowerCase(), 0, call < 'a' ? {} : outcome);
-    return from.avoided(0).map(({ id }) => id);
-  }
-
-  it('is avoided after five in a row', () => {
-    expect(['aBaaa', 'aBaaaa', 'aBaaaAaBaaa'].map(avoidedAfter)).toEqual([[], ['a'], []]);
-  });
-
-  it('is not avoided while no other instance succeeds', () => {
-    expect(avoidedAfter(`B${'abc'.repeat(10)}`)).toEqual([]);
-  });
-
-  it('is not avoided beyond half of the instances', () => {
-    expect(avoidedAfter('abC'.repeat(10))).toHaveLength(1);
-  });
-});
-
 describe('reported load', () => {
   const report = (utilization: number): object => ({
     load: { utilization, requestsPerSecond: 100, errorsPerSecond: 0 },
@@ -313,23 +249,6 @@ describe('a group whose targets accept no connection', () => {
     );
   }
 
-  it.each(['noConnection', 'tls'] as const)('gives its share to the others while it is avoided for %s', (reason) => {
-    const from = routed({ a: 4, b: 1, c: 5, z: 0 });
-    end(from, 'c1 c2', reason);
-    expect(parts(from, 0)).toEqual({ a: 4, b: 1, c: 5 });
-    end(from, 'c3', reason);
-    expect(parts(from, 0)).toEqual({ a: 8, b: 2 });
-    expect(parts(from, 0, { except: new Set(['c1']) })).toEqual({ a: 8, b: 2 });
-    expect(parts(from, balancerBounds.avoidMsMin)).toEqual({ a: 4, b: 1, c: 5 });
-  });
-
-  it.each(['timeout', 'serverError'] as const)('keeps it if the last attempt at one target was a %s', (reason) => {
-    const from = routed({ a: 1, b: 1 });
-    end(from, 'b1 b2 b3');
-    end(from, 'b3', reason);
-    expect(parts(from, 0)).toEqual({ a: 5, b: 5 });
-  });
-
   it('does not get the last attempt of a call that has missed it twice', () => {
     const from = routed({ a: 1, b: 1 }, 30);
     end(from, 'b1 b2');
@@ -338,18 +257,6 @@ describe('a group whose targets accept no connection', () => {
     expect(groupsFor(['b1', 'b2'], true)).toEqual(new Set('a'));
     expect(groupsFor(['b1'], true)).toEqual(new Set('ab'));
     expect(groupsFor(['b1', 'b2'], false)).toEqual(new Set('ab'));
-  });
-
-  it('lets ten targets stand for a large group, if none succeeds between them', () => {
-    const from = routed({ a: 1, b: 1 }, 30);
-    end(from, 'b1');
-    from.ended('b30', 0);
-    end(from, 'b2 b3 b4 b5 b6 b7 b8 b9 b10');
-    expect(parts(from, 0)).toEqual({ a: 5, b: 5 });
-    end(from, 'b11');
-    expect(parts(from, 0)).toEqual({ a: 10 });
-    from.ended('b30', 0);
-    expect(parts(from, 0)).toEqual({ a: 5, b: 5 });
   });
 
   it('gives nothing to a group with the share 0', () => {

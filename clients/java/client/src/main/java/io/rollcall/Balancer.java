@@ -11,12 +11,20 @@ import java.util.Set;
 import java.util.function.DoubleSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import java.util.function.ToDoubleFunction;
 import java.util.stream.Collectors;
 
 /** Draws targets by their shares, avoids failing and slow ones, and limits retries. Thread-safe. */
 final class Balancer {
   private static final long MIN_AVOID_MS = 1_000;
   private static final long MAX_AVOID_MS = 30_000;
+  private static final long SLOW_START_MS = 10_000;
+  private static final double SLOW_START_SHARE = 0.1;
+
+  /** Calls spill into other zones beyond this multiple of the usual load. */
+  private static final double ZONE_HEADROOM = 1.4;
+
+  private static final int STANDBY = 1;
   private static final int MAX_ERRORS = 5;
   private static final int MAX_UNCONNECTED = 10;
   private static final int CALLS_PER_RETRY = 5;
@@ -24,10 +32,27 @@ final class Balancer {
   private static final int MAX_BUDGET = 100 * CALLS_PER_RETRY;
 
   record Node(
-      Target target, Destination destination, String authority, Health health, CallCost cost) {}
+      Target target, Destination destination, String authority, Health health, CallCost cost) {
+    int priority() {
+      return target.getPriority();
+    }
+
+    double share() {
+      return Math.max(1, target.getShare());
+    }
+  }
+
+  /** How one group divides its calls, until an avoidance or a slow start changes that. */
+  private record Division(
+      Set<Health> avoided,
+      Shares near,
+      Shares standby,
+      double nearPart,
+      Map<Node, Peers> peers,
+      long validUntil) {}
 
   /** Only targets on one side replace each other, so that routes and zones keep their shares. */
-  private record Side(int group, int priority, boolean isNear) {}
+  private record Side(int priority, boolean isNear) {}
 
   /** The targets on the side of one target, and its place among them. */
   private record Peers(Shares shares, int place) {}
@@ -40,10 +65,7 @@ final class Balancer {
     /** The connection or handshake of the last attempt has failed. */
     private boolean unconnected;
 
-    /** Rises with each failure, so that concurrent calls count as one. */
-    private int ticket;
-
-    private long avoidedAt;
+    private long avoidedUntil = Long.MIN_VALUE;
 
     /** Positions in the sequence of all outcomes; 0: none. */
     private long lastSuccess;
@@ -55,14 +77,16 @@ final class Balancer {
   private final DoubleSupplier random;
   private final String zone;
   private final boolean passOverSlow;
-  private final Map<Node, Peers> peers = new IdentityHashMap<>();
+
+  /** Caches {@link #divide} by group. */
+  private final Map<Integer, Division> divisions = new HashMap<>();
 
   /** Caches {@link #missesOf} by group. */
   private final Map<Integer, List<Node>> misses = new HashMap<>();
 
   private Map<String, Node> nodes = Map.of();
   private Map<Integer, List<Node>> groups = Map.of();
-  private Shares called = new Shares(List.of());
+  private Shares called = new Shares(List.of(), Node::share);
   private long outcomes;
   private int budget = INITIAL_BUDGET;
 
@@ -81,22 +105,15 @@ final class Balancer {
       String authority = destination.authority();
       Node known = former.get(authority);
       boolean same = known != null && known.target.getIncarnation() == target.getIncarnation();
-      Health health =
-          same || known != null && known.health.errors == 0 ? known.health : new Health();
+      Health health = same ? known.health : new Health();
       nodes.putIfAbsent(
           authority,
           new Node(target, destination, authority, health, same ? known.cost : new CallCost()));
     }
     groups = nodes.values().stream().collect(Collectors.groupingBy(node -> node.target.getGroup()));
-    called = new Shares(nodes.values());
+    called = Shares.ofLowestPriority(nodes.values(), Node::share);
     misses.clear();
-    peers.clear();
-    for (var side : nodes.values().stream().collect(Collectors.groupingBy(this::sideOf)).values()) {
-      var shares = new Shares(side);
-      for (int i = 0; i < side.size(); i++) {
-        peers.put(side.get(i), new Peers(shares, i));
-      }
-    }
+    divisions.clear();
   }
 
   synchronized List<Node> nodes() {
@@ -110,7 +127,7 @@ final class Balancer {
       Predicate<Node> reachable = inReachableGroup();
       first =
           draw(
-              new Shares(called.nodes().stream().filter(reachable).toList()),
+              new Shares(called.nodes().stream().filter(reachable).toList(), Node::share),
               reachable.and(usable));
     }
     return first != null && passOverSlow ? orFasterPeer(first, usable) : first;
@@ -118,14 +135,11 @@ final class Balancer {
 
   /** Returns a usable target of the same group and priority that is not failing, or null. */
   synchronized Node peerOf(Node node, Predicate<Node> usable) {
-    return new Shares(
-            groupOf(node).stream()
-                .filter(
-                    peer ->
-                        peer.target.getPriority() == node.target.getPriority() && !isFailing(peer))
-                .filter(usable)
-                .toList())
-        .draw(random);
+    return drawFrom(
+        groupOf(node).stream()
+            .filter(peer -> peer.priority() == node.priority() && !isFailing(peer))
+            .filter(usable)
+            .toList());
   }
 
   /** Returns null if no target is left, or the budget is exhausted. */
@@ -158,10 +172,16 @@ final class Balancer {
             .filter(node -> KeptTargets.isKept(node.target))
             .toList();
     if (left.isEmpty() || KeptTargets.isKept(failed.target)) {
-      left = new Shares(alternatives(failed, untried)).nodes();
+      // A remote cluster may be cut off as a whole.
+      String cluster = failed.target.getEndpoint().getCluster();
+      var elsewhere = untried.and(node -> !node.target.getEndpoint().getCluster().equals(cluster));
+      boolean leaves = !cluster.isEmpty() && nodes.values().stream().anyMatch(elsewhere);
+      left =
+          Shares.ofLowestPriority(alternatives(failed, leaves ? elsewhere : untried), Node::share)
+              .nodes();
     }
     left = preferring(left, node -> node.health.errors == 0);
-    return new Shares(preferring(left, node -> node.health.lastSuccess > 0)).draw(random);
+    return drawFrom(preferring(left, node -> node.health.lastSuccess > 0));
   }
 
   /** Returns null if the target has left, or the budget is exhausted. */
@@ -174,19 +194,12 @@ final class Balancer {
     return current;
   }
 
-  /** Returns the ticket for {@link #ended}. */
-  synchronized int started(Node node, boolean isFirstAttempt) {
-    if (isFirstAttempt) {
-      budget = Math.min(MAX_BUDGET, budget + 1);
-    }
-    if (node.health.failures > 0) {
-      // This is a trial. Other calls avoid the target until it succeeds.
-      node.health.avoidedAt = clock.getAsLong();
-    }
-    return node.health.ticket;
+  /** Each call earns a part of a retry. */
+  synchronized void countCall() {
+    budget = Math.min(MAX_BUDGET, budget + 1);
   }
 
-  synchronized void ended(Node node, int ticket, Outcome outcome, Reason reason) {
+  synchronized void ended(Node node, Outcome outcome, Reason reason) {
     Health health = node.health;
     health.unconnected = reason == Reason.NO_CONNECTION || reason == Reason.TLS;
     misses.values().removeIf(missed -> health.unconnected || !missed.isEmpty());
@@ -201,12 +214,13 @@ final class Balancer {
       health.firstError = outcomes;
     }
     health.errors = Math.min(MAX_ERRORS, health.errors + 1);
-    if (ticket == health.ticket
+    if (!isFailing(node)
         && (outcome == Outcome.UNAVAILABLE || outcome == Outcome.NO_RESPONSE || isOutlier(node))) {
-      health.ticket++;
+      health.avoidedUntil =
+          clock.getAsLong() + Math.min(MAX_AVOID_MS, MIN_AVOID_MS << health.failures);
       health.failures = Math.min(16, health.failures + 1);
-      health.avoidedAt = clock.getAsLong();
       health.firstError = outcomes;
+      divisions.clear();
     }
   }
 
@@ -225,10 +239,81 @@ final class Balancer {
 
   /** The share of an unusable target stays in its group. */
   private Node draw(Shares shares, Predicate<Node> usable) {
-    Node node = shares.draw(random);
-    return node == null || usable.test(node) && !isAvoided(node)
-        ? node
-        : new Shares(alternatives(node, usable)).draw(random);
+    Node drawn = shares.draw(random);
+    if (drawn == null) {
+      return null;
+    }
+    Division division = divisionOf(drawn.target.getGroup());
+    boolean spills = division.nearPart < 1 && random.getAsDouble() >= division.nearPart;
+    Node node = (spills ? division.standby : division.near).draw(random);
+    return usable.test(node) ? node : drawFrom(alternatives(node, usable));
+  }
+
+  private Node drawFrom(List<Node> some) {
+    long now = clock.getAsLong();
+    return Shares.ofLowestPriority(some, node -> weight(node, now)).draw(random);
+  }
+
+  private Division divisionOf(int group) {
+    long now = clock.getAsLong();
+    return divisions.compute(
+        group,
+        (key, known) ->
+            known != null && now < known.validUntil ? known : divide(groups.get(group), now));
+  }
+
+  private Division divide(List<Node> group, long now) {
+    // At most half of a group, or the others would be overloaded.
+    Set<Health> avoided =
+        group.stream()
+            .map(Node::health)
+            .filter(health -> now < health.avoidedUntil)
+            .sorted(Comparator.comparingInt(health -> -health.failures))
+            .limit(group.size() / 2)
+            .collect(Collectors.toSet());
+    List<Node> open = group.stream().filter(node -> !avoided.contains(node.health)).toList();
+    ToDoubleFunction<Node> weight = node -> weight(node, now);
+    var standby =
+        new Shares(open.stream().filter(node -> node.priority() == STANDBY).toList(), weight);
+    double nearPart =
+        standby.nodes().isEmpty()
+            ? 1
+            : ZONE_HEADROOM * countCalled(open) / Math.max(1, countCalled(group));
+    long validUntil =
+        group.stream()
+            .mapToLong(node -> node.health.avoidedUntil)
+            .filter(until -> now < until + SLOW_START_MS)
+            .map(until -> now < until ? until : now + MIN_AVOID_MS)
+            .min()
+            .orElse(Long.MAX_VALUE);
+    return new Division(
+        avoided,
+        Shares.ofLowestPriority(open, weight),
+        standby,
+        nearPart,
+        peersOf(open, weight),
+        validUntil);
+  }
+
+  private Map<Node, Peers> peersOf(List<Node> open, ToDoubleFunction<Node> weight) {
+    Map<Node, Peers> peers = new IdentityHashMap<>();
+    for (var side : open.stream().collect(Collectors.groupingBy(this::sideOf)).values()) {
+      var shares = new Shares(side, weight);
+      for (int i = 0; i < side.size(); i++) {
+        peers.put(side.get(i), new Peers(shares, i));
+      }
+    }
+    return peers;
+  }
+
+  /** An avoided target returns slowly, so that few calls are at risk if it still fails. */
+  private static double weight(Node node, long now) {
+    double grown = ((double) now - node.health.avoidedUntil) / SLOW_START_MS;
+    return node.share() * Math.min(1, Math.max(SLOW_START_SHARE, grown));
+  }
+
+  private static long countCalled(List<Node> some) {
+    return some.stream().filter(node -> node.priority() == 0).count();
   }
 
   /** Returns whether the target's whole group is unreachable, and another can take the call. */
@@ -266,33 +351,30 @@ final class Balancer {
   }
 
   private Node orFasterPeer(Node first, Predicate<Node> usable) {
+    Map<Node, Peers> peers = divisionOf(first.target.getGroup()).peers;
     Peers own = peers.get(first);
+    if (own == null) {
+      return first;
+    }
     Shares side = own.shares;
     Node second = side.drawExcept(own.place, random);
-    if (second != null && (!usable.test(second) || isFailing(second))) {
+    if (second != null && !usable.test(second)) {
       second =
-          new Shares(
-                  side.nodes().stream()
-                      .filter(node -> node != first && usable.test(node) && !isFailing(node))
-                      .toList())
-              .draw(random);
+          drawFrom(
+              side.nodes().stream().filter(node -> node != first && usable.test(node)).toList());
     }
     return second != null
             && first.cost.yieldsTo(
-                second.cost, clock.getAsLong(), side.relative(first), side.relative(second))
+                second.cost,
+                clock.getAsLong(),
+                side.relative(own.place),
+                side.relative(peers.get(second).place))
         ? second
         : first;
   }
 
   private Side sideOf(Node node) {
-    return new Side(
-        node.target.getGroup(),
-        node.target.getPriority(),
-        !zone.isEmpty() && zone.equals(node.destination.zone()));
-  }
-
-  private boolean isAvoided(Node node) {
-    return isFailing(node) && avoided(groupOf(node)).contains(node.health);
+    return new Side(node.priority(), !zone.isEmpty() && zone.equals(node.destination.zone()));
   }
 
   /** If no other target succeeds, the requests or a shared dependency are at fault. */
@@ -303,26 +385,7 @@ final class Balancer {
   }
 
   private boolean isFailing(Node node) {
-    Health health = node.health;
-    if (health.failures == 0) {
-      return false;
-    }
-    // Trials must not use up the last retries.
-    long avoidMs =
-        budget < INITIAL_BUDGET
-            ? MAX_AVOID_MS
-            : Math.min(MAX_AVOID_MS, MIN_AVOID_MS << (health.failures - 1));
-    return clock.getAsLong() < health.avoidedAt + avoidMs;
-  }
-
-  /** At most half of a group, or the others would be overloaded. */
-  private Set<Health> avoided(List<Node> group) {
-    return group.stream()
-        .filter(this::isFailing)
-        .map(Node::health)
-        .sorted(Comparator.comparingInt(health -> -health.failures))
-        .limit(group.size() / 2)
-        .collect(Collectors.toSet());
+    return clock.getAsLong() < node.health.avoidedUntil;
   }
 
   private List<Node> alternatives(Node node, Predicate<Node> usable) {
@@ -333,9 +396,9 @@ final class Balancer {
   }
 
   private List<Node> candidates(List<Node> group, Predicate<Node> usable) {
-    Set<Health> avoided = avoided(group);
     return preferring(
-        group.stream().filter(usable).toList(), node -> !avoided.contains(node.health));
+        group.stream().filter(usable).toList(),
+        node -> !divisionOf(node.target.getGroup()).avoided.contains(node.health));
   }
 
   /** Group numbers can change with each answer. */

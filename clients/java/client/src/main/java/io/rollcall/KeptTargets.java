@@ -17,8 +17,7 @@ import java.util.concurrent.Future;
  * its callers. Each keeps its share, and the new answer divides the rest. Confined to the loop.
  */
 final class KeptTargets {
-  static final long KEEP_MS = 600_000;
-
+  private static final long KEEP_MS = 600_000;
   private static final int LAST_RESORT = 2;
 
   /** No check or drain reaches kept targets. While all fail, a few calls test for a recovery. */
@@ -61,7 +60,9 @@ final class KeptTargets {
       keep(targets());
     }
     last = answer;
-    if (!failsOpen(answer) || answer.getDrained().getTooMany() || selectsRole && answer.getTargetsCount() > 0) {
+    if (!failsOpen(answer)
+        || answer.getDrained().getTooMany()
+        || selectsRole && answer.getTargetsCount() > 0) {
       kept.clear();
     }
     if (!kept.isEmpty()) {
@@ -119,10 +120,11 @@ final class KeptTargets {
               });
     }
     total = calledShare(targets);
+    int lowest = kept.values().stream().mapToInt(Target::getGroup).min().orElse(0);
     for (Target target : targets) {
       kept.putIfAbsent(
           Destination.of(target).authority(),
-          target.toBuilder().setGroup(-1 - target.getGroup()).build());
+          target.toBuilder().setGroup(lowest - 1 - target.getGroup()).build());
     }
   }
 

@@ -25,7 +25,6 @@ public final class Pick {
   private final Pick previous;
   private final CallTracer.Span parent;
   private final CallTracer.Span span;
-  private final int ticket;
   private final long startNanos = System.nanoTime();
   private final AtomicBoolean done = new AtomicBoolean();
 
@@ -64,7 +63,9 @@ public final class Pick {
     this.parent = parent;
     this.span =
         parent == null ? null : Spans.startAttempt(parent, resolver.service(), node.destination());
-    this.ticket = resolver.balancer().started(node, previous == null);
+    if (previous == null) {
+      resolver.balancer().countCall();
+    }
     this.waiting = new AtomicReference<>(isTimed ? resolver.balancer().await(node) : null);
   }
 
@@ -115,7 +116,7 @@ public final class Pick {
     if (!done.getAndSet(true)) {
       long micros = (System.nanoTime() - startNanos) / 1_000;
       endWait(reason != Reason.NONE);
-      resolver.ended(node, ticket, outcome, reason, micros);
+      resolver.ended(node, outcome, reason, micros);
       mayCountRetry.set(reason.isError());
       if (outcome == Outcome.SUCCESS) {
         hasReason = reason != Reason.NONE;

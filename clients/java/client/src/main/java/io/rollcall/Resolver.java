@@ -168,8 +168,8 @@ final class Resolver {
     reporter.countRetry(service, failed);
   }
 
-  void ended(Balancer.Node node, int ticket, Outcome outcome, Reason reason, long micros) {
-    balancer.ended(node, ticket, outcome, reason);
+  void ended(Balancer.Node node, Outcome outcome, Reason reason, long micros) {
+    balancer.ended(node, outcome, reason);
     if (KeptTargets.isKept(node.target())) {
       loop.execute(
           () -> {
@@ -217,10 +217,10 @@ final class Resolver {
       return false;
     }
     CallerRule former = rule;
-    accept(context.rules().answered(service, next));
+    accept(context.rules().answered(service, withStaleTargets(next)));
     // Otherwise the file keeps the former cluster's answer, which knows more.
     if (kept.isEmpty() || !Objects.equals(former, rule)) {
-      boolean isEmpty = next.getTargetsCount() == 0 && rule == null;
+      boolean isEmpty = answer.getTargetsCount() == 0 && rule == null;
       context.cache().write(request, isEmpty ? null : context.rules().forCache(service, answer));
       if (isEmpty) {
         context.cache().write(plainRequest(), null);
@@ -235,6 +235,20 @@ final class Resolver {
     if (isFinal && answer == null) {
       failStart(ready, error);
     }
+  }
+
+  /**
+   * A restarted member has no instances of a cluster that it cannot reach, which may still work.
+   */
+  private FollowResponse withStaleTargets(FollowResponse next) {
+    if (answer == null || next.getTargetsCount() > 0) {
+      return next;
+    }
+    var stale =
+        answer.getTargetsList().stream()
+            .filter(
+                target -> next.getStaleClustersList().contains(target.getEndpoint().getCluster()));
+    return next.toBuilder().addAllTargets(stale.toList()).build();
   }
 
   /** Earlier versions cached the instances for HTTP calls under this request. */

@@ -3,10 +3,7 @@ package io.rollcall;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.fail;
 
-import com.google.gson.Gson;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -41,10 +38,8 @@ class CallCostTest {
   private final Map<String, CallCost> owners = new HashMap<>();
   private final Map<String, CallCost.Call> calls = new HashMap<>();
 
-  static Vector[] vectors() throws IOException {
-    return new Gson()
-        .fromJson(
-            Files.readString(Path.of("../../../test/golden/slow-instance.json")), Vector[].class);
+  static List<Vector> vectors() throws IOException {
+    return Vectors.read(Vector[].class, "slow-instance");
   }
 
   @ParameterizedTest

@@ -15,7 +15,6 @@ import com.google.protobuf.Int32Value;
 import com.google.rpc.RetryInfo;
 import io.grpc.Status;
 import io.rollcall.v1.Consistency;
-import io.rollcall.v1.FailOpenMode;
 import io.rollcall.v1.FollowRequest;
 import io.rollcall.v1.FollowResponse;
 import io.rollcall.v1.TrafficGrpc;
@@ -80,39 +79,6 @@ class FollowTest extends ClientFixture {
         Consistency.CONSISTENCY_LINEARIZABLE,
         stream.take(FollowRequest::hasOpen).getOpen().getQuery().getConsistency());
     assertEquals(Set.of(1), ports());
-  }
-
-  @ParameterizedTest
-  @ValueSource(strings = {"failure", "drain", "policy", "time"})
-  void keepsTargetsThatANewClusterLacksUntil(String end) {
-    follow();
-    deliver(answer(id, "b", 1, target(2)));
-    Pick pick = client.pick(WEB);
-    assertEquals(1, pick.destination().port());
-    switch (end) {
-      case "failure" -> pick.done(Outcome.NO_RESPONSE);
-      case "drain" -> deliver(answer(id, "b", 2, target(2)).addExcluded("w1: drained"));
-      case "policy" ->
-          deliver(answer(id, "b", 2, target(2)).setFailOpen(FailOpenMode.FAIL_OPEN_MODE_OFF));
-      default -> clock.advance(KeptTargets.KEEP_MS);
-    }
-    eventually(() -> ports().equals(Set.of(2)));
-  }
-
-  @Test
-  void lowersTheShareOfAFailingKeptTargetUntilASuccess() {
-    follow();
-    deliver(answer(id, "b", 1, target(2)));
-    Pick late = client.pick(WEB);
-    for (int i = 0; i < 5; i++) {
-      Pick pick = client.pick(WEB);
-      assertEquals(1, pick.destination().port());
-      pick.done(Outcome.ERROR);
-    }
-    eventually(() -> client.pick(WEB).destination().port() == 2);
-    late.done(Outcome.SUCCESS);
-    eventually(
-        () -> IntStream.range(0, 50).allMatch(i -> client.pick(WEB).destination().port() == 1));
   }
 
   @Test

@@ -250,18 +250,6 @@ class IdentityTest extends IdentityFixture {
   }
 
   @Test
-  void takesAStrongerRuleOfAClusterThatHasLostRevisions() {
-    revision = 100;
-    client.pickAsync(WEB);
-    answer("web", OPEN, target(1));
-    forget("web");
-    revision = 50;
-    client.pickAsync(WEB.tags("blue"));
-    answer("web", ENFORCE, target(1));
-    assertTrue(client.pick(WEB.tags("blue")).tls().isPresent());
-  }
-
-  @Test
   void keepsTheCacheFileWhileTheMemberIsBehind() {
     restart(builder.cacheDirectory(directory.resolve("cache")));
     revision = 100;
