@@ -197,6 +197,20 @@ def test_only_the_longest_pause_counts(client: Client, cluster: Cluster, monkeyp
     assert [group.total().pauses for group in feed.take_counts().values()] == [{bucket_of(3_000_000): 1}]
 
 
+def test_requests_shows_the_parts_of_a_body(
+    client: Client, cluster: Cluster, backend: Backend, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now = [monotonic()]
+    serve(cluster, backend.server_port)
+    monkeypatch.setattr("rollcall_client._http.monotonic", lambda: now[0])
+    with requests.Session() as session:
+        session.mount("http://", client.adapter())
+        for _ in session.get("http://web/body/complete", stream=True).iter_content(1):
+            now[0] += 1
+    (feed,) = client._core.engine().follower.feeds.values()
+    assert [group.total().pauses for group in feed.take_counts().values()] == [{bucket_of(1_000_000): 1}]
+
+
 def test_an_interrupted_thread_abandons_its_call(client: Client, cluster: Cluster) -> None:
     def interrupt(_: httpx.Request) -> httpx.Response:
         raise KeyboardInterrupt

@@ -222,6 +222,7 @@ export class Guards {
     return verdictOf(comparison, guard, capacityOf(set, guard.version), {
       badInstance: badInstances.worst((id) => ids.includes(id)),
       stalls: stalls.describe(),
+      isStreaming: stalls.isStreaming,
       crash: this.#crashesOf(record, guard)?.recent(this.#options.clock.monotonicMs()),
       isLastStep: percentOf(record.policy.shares, guard.version) >= (guard.steps.at(-2) ?? 0),
       isQuiet: quietRounds >= quietRoundsMax,

@@ -37,6 +37,11 @@ export class Stalls {
     this.#others = fadedSum(this.#others, factor, others);
   }
 
+  /** Whether so many of the canary's bodies come in parts that their failure would matter. */
+  get isStreaming(): boolean {
+    return rateFrom(firstBucket, this.#canary, 'pauses') >= sensitivity.excessMin;
+  }
+
   /** Undefined unless far more of its bodies pause twice as long. */
   describe(): string | undefined {
     const [canary, others] = [this.#canary, this.#others];

@@ -53,6 +53,7 @@ export interface Circumstances {
   /** There were no calls to compare lately. */
   readonly isQuiet?: boolean;
   readonly isLastStep?: boolean;
+  readonly isStreaming?: boolean;
   /** What is wrong with a single instance. */
   readonly badInstance?: string | undefined;
   /** How its response bodies stall. */
@@ -64,7 +65,7 @@ export function verdictOf(
   comparison: Comparison,
   guard: Guard,
   capacity: Capacity,
-  { badInstance, crash, isLastStep = false, isQuiet = false, stalls }: Circumstances = {},
+  { badInstance, crash, isLastStep = false, isQuiet = false, isStreaming = false, stalls }: Circumstances = {},
 ): Verdict {
   const failing = comparison.worst('failing', ['errors', 'abandoned', 'slow', 'verySlow']);
   if (failing !== undefined) return { verdict: 'failing', detail: symptomText(comparison, failing) };
@@ -89,7 +90,11 @@ export function verdictOf(
   const [ms, calls] = [guard.stepTimeMs - comparison.step.ms, guard.minCalls - comparison.step.calls];
   if (ms <= 0 && calls <= 0) {
     const uncleared = comparison.uncleared(isLastStep);
-    if (uncleared === undefined) return { verdict: 'passed', detail: 'it is no worse than the other versions' };
+    const unseen = isStreaming
+      ? '; but its responses are streamed, and only a --check can tell that they are complete'
+      : '';
+    if (uncleared === undefined)
+      return { verdict: 'passed', detail: `it is no worse than the other versions${unseen}` };
     return {
       verdict: 'undecided',
       detail: `${symptomText(comparison, uncleared)}; more calls must rule out that it is worse`,

@@ -116,6 +116,7 @@ describe('a rollout', () => {
     Object.assign(shop.versions, { v1, v2 });
     const { code, text } = await shop.run('rollout web v2 --max-wait 1m');
     expect(text).toContain(reason);
+    expect(text.includes('only a --check can tell')).toBe(code === 0 && v2.pauseMs !== undefined);
     expect([code === 0, await shop.route()]).toEqual(reason ? [false, 'v2=5'] : [true, 'v2=100']);
   });
 

@@ -64,5 +64,12 @@ def watch_body(call: Call, response: requests.Response) -> None:
         kind.shutdown(reference())
 
     vars(response.raw)["_error_catcher"] = error_catcher
+    vars(response.raw)["stream"] = lambda *args, **options: _parts(call, kind.stream(reference(), *args, **options))
     if hasattr(kind, "shutdown"):
         vars(response.raw)["shutdown"] = shutdown
+
+
+def _parts(call: Call, parts: Iterator[bytes]) -> Iterator[bytes]:
+    for part in parts:
+        call.received()
+        yield part
