@@ -1,5 +1,6 @@
 // The user's credential: a pasted token, or the company login.
 import { post, RejectedError } from './http.ts';
+import { Stored } from './stored.ts';
 
 interface LoginJson {
   readonly token: string;
@@ -192,37 +193,4 @@ function announceChange(): void {
 function announce(why: string): void {
   [announced, notice] = [user(), why];
   window.dispatchEvent(new Event(signedIn));
-}
-
-/** A value that outlasts a reload. If the browser forbids storage, it lasts as long as the page. */
-class Stored<Value> {
-  readonly #area: 'localStorage' | 'sessionStorage';
-  readonly #key: string;
-  #fallback: Value | undefined;
-
-  constructor(area: 'localStorage' | 'sessionStorage', name: string) {
-    this.#area = area;
-    // A proxy may serve several clusters below one origin.
-    this.#key = `rollcall ${name} ${new URL('.', location.href).pathname}`;
-  }
-
-  get value(): Value | undefined {
-    try {
-      return (
-        this.#fallback ?? (JSON.parse(window[this.#area].getItem(this.#key) ?? 'null') as Value | null) ?? undefined
-      );
-    } catch {
-      return undefined;
-    }
-  }
-
-  set value(value: Value | undefined) {
-    this.#fallback = undefined;
-    try {
-      if (value === undefined) window[this.#area].removeItem(this.#key);
-      else window[this.#area].setItem(this.#key, JSON.stringify(value));
-    } catch {
-      this.#fallback = value;
-    }
-  }
 }
