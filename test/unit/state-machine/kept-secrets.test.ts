@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import { configKeyIn, encodeConfigCommand } from '../../../src/core/state-machine/tables/config-table.ts';
 import type { ConfigOperation, Secrecy } from '../../../src/core/state-machine/tables/config-types.ts';
+import { encodeKeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, specBytes } from '../../kit/support/state-machine/driver.ts';
 
@@ -57,5 +58,18 @@ it.each<[string, readonly (ConfigOperation | ConfigOperation[])[], boolean, numb
   const driver = new Driver();
   driver.raiseLevel(atLevel);
   for (const change of changes) driver.apply({ kind: 'change-table', table: 'config', command: commandOf(change) });
+  expect(configKeyIn(driver.state.table('config'), 'default', 'k/.next')).toMatchObject({ isSecret });
+});
+
+it.each([
+  [featureLevels['secret-releases'], true],
+  [level, false],
+])("at level %i, a release through Consul's API is secret: %s", (atLevel, isSecret) => {
+  const driver = new Driver();
+  driver.raiseLevel(atLevel);
+  const steps = [{ kind: 'set', key: 'k/.next', value: specBytes('b'), flags: 5 } as const];
+  const written = encodeKeyCommand({ kind: 'steps', namespace: 'default', locksFromMs: 0, revisionMin: 0, steps });
+  for (const command of [commandOf(put('a', true)), written])
+    driver.apply({ kind: 'change-table', table: 'config', command });
   expect(configKeyIn(driver.state.table('config'), 'default', 'k/.next')).toMatchObject({ isSecret });
 });

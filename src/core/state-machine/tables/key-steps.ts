@@ -17,6 +17,7 @@ import {
 import type { ConfigKey, KeyHold } from './config-types.ts';
 import { isDelayed, keySessionIn } from './key-sessions.ts';
 import { recordsWith, type TableReader, type TableTurn } from './table.ts';
+import { releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 
 /** Part of the format. */
 export const stepLimits = {
@@ -153,7 +154,12 @@ export function applySteps(turn: TableTurn, command: StepsCommand): StepsResult 
   const { locksFromMs, namespace } = command;
   const isGiven = (name: string): boolean => turn.replicatedMs >= locksFromMs && !isDelayed(turn, namespace, name);
   const isLive = (leaseId: number): boolean => turn.isLeaseLive(leaseId) && keySessionIn(turn, leaseId) !== undefined;
-  const draft = new KeysDraft(turn, command, { isGiven, isLive, stopsAtLimit: turn.allows('atomic-consul-writes') });
+  const draft = new KeysDraft(turn, command, {
+    isGiven,
+    isLive,
+    hidesReleases: turn.allows('secret-releases'),
+    stopsAtLimit: turn.allows('atomic-consul-writes'),
+  });
   const result = draft.make();
   if (result.failures.length > 0) return result;
   for (const [name, content] of draft.changed) {
@@ -166,7 +172,12 @@ export function applySteps(turn: TableTurn, command: StepsCommand): StepsResult 
 
 /** Evaluates the steps without changing anything. Every `lock` fails. */
 export function readSteps(table: TableReader, command: StepsCommand): StepsResult {
-  return new KeysDraft(table, command, { isGiven: () => false, isLive: () => false, stopsAtLimit: true }).make();
+  return new KeysDraft(table, command, {
+    isGiven: () => false,
+    isLive: () => false,
+    hidesReleases: true,
+    stopsAtLimit: true,
+  }).make();
 }
 
 export function isReadStep({ kind }: KeyStep): boolean {
@@ -220,6 +231,8 @@ interface Conditions {
   /** Whether a free key may be acquired. */
   readonly isGiven: (key: string) => boolean;
   readonly isLive: (leaseId: number) => boolean;
+  /** Whether the release of a secret key is secret. */
+  readonly hidesReleases: boolean;
   /** Whether the first exceeded limit ends the evaluation. */
   readonly stopsAtLimit: boolean;
 }
@@ -312,7 +325,9 @@ class KeysDraft {
   #set(step: Extract<KeyStep, Written>, present: DraftKey | undefined): void {
     const { flags, key: name, value } = step;
     const hold = holdAfter(step, present?.hold);
-    const content = { value, flags, hold, isSecret: present?.isSecret ?? false, isDeleted: false };
+    const released = this.#conditions.hidesReleases ? releasedKeyOf(name) : undefined;
+    const isSecret = present?.isSecret === true || (released !== undefined && this.#get(released)?.isSecret === true);
+    const content = { value, flags, hold, isSecret, isDeleted: false };
     const isSame = present !== undefined && isEqual(present, content);
     const next = isSame ? present : { ...content, createRevision: present?.createRevision ?? 0, modifyRevision: 0 };
     if (!isSame) this.changed.set(name, next);
