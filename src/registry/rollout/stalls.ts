@@ -39,17 +39,17 @@ export class Stalls {
 
   /** Whether so many of the canary's bodies come in parts that their failure would matter. */
   get isStreaming(): boolean {
-    return rateFrom(firstBucket, this.#canary, 'pauses') >= sensitivity.excessMin;
+    return rateFrom(firstBucket, this.#canary) >= sensitivity.excessMin;
   }
 
   /** Undefined unless far more of its bodies pause twice as long. */
   describe(): string | undefined {
     const [canary, others] = [this.#canary, this.#others];
     for (let bucket = latencyBuckets - 1 - doubling; bucket >= firstBucket; bucket--) {
-      const own = rateFrom(bucket + doubling, canary, 'pauses');
+      const own = rateFrom(bucket + doubling, canary);
       // A version that begins to stream waits after its headers, where the others wait before theirs.
-      const buffered = Math.max(0, rateFrom(bucket, others, 'latency') - rateFrom(bucket, canary, 'latency'));
-      const usual = rateFrom(bucket, others, 'pauses') + buffered;
+      const buffered = Math.max(0, slowShare(bucket, others, 0) - slowShare(bucket, canary, 1));
+      const usual = rateFrom(bucket, others) + buffered;
       if (!isWorse(sampleOf(own, canary), sampleOf(usual, others), sensitivity)) continue;
       return `${percentText(own)} of its response bodies paused for over ${secondsText(bucket + doubling)}, and ${percentText(usual)} for over ${secondsText(bucket)} in the other versions`;
     }
@@ -67,9 +67,18 @@ function fadedSum({ latency, pauses, successes }: Bodies, factor: number, more: 
 }
 
 /** For each success. A body may end long after its call has counted, so this can exceed 1. */
-function rateFrom(bucket: number, bodies: Bodies, kind: 'latency' | 'pauses'): number {
-  const { counts, first } = bodies[kind];
-  return counts.reduce((sum, count, i) => (first + i >= bucket ? sum + count : sum), 0) / (bodies.successes || 1);
+function rateFrom(bucket: number, { pauses, successes }: Bodies): number {
+  return countFrom(bucket, pauses) / (successes || 1);
+}
+
+/** @param unknown The result without timed calls, as during a warm-up. */
+function slowShare(bucket: number, { latency }: Bodies, unknown: number): number {
+  const all = countFrom(0, latency);
+  return all > 0 ? countFrom(bucket, latency) / all : unknown;
+}
+
+function countFrom(bucket: number, { counts, first }: Latency): number {
+  return counts.reduce((sum, count, i) => (first + i >= bucket ? sum + count : sum), 0);
 }
 
 /** Its odds are the rate. */
