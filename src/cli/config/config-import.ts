@@ -70,13 +70,7 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
   for (const note of notes) output.message(`note: ${note}`);
   await withRetryNotices(context, async (client) => {
     const steps = await planSteps(client, context.namespace, keys, flags.secret);
-    const deletions = (await formerItems(client, context.namespace, keys)).map(
-      ({ entry, list }): Change => ({
-        ...stepOf({ key: entry.key, value: new Uint8Array() }, entry),
-        outcome: 'deleted',
-        list,
-      }),
-    );
+    const deletions = await planDeletions(client, context, keys, flags.secret);
     const changes = [...deletions, ...steps.filter(({ outcome }) => outcome !== 'unchanged')];
     if (flags.schema) {
       const unchecked = new Set(keys.filter((each) => each.unchecked).map(({ key }) => key));
@@ -126,6 +120,23 @@ export async function planSteps(
     const name = releasedKeyOf(key.key);
     if (name === undefined || key.secret !== undefined || step.outcome === 'unchanged') return step;
     return (written.get(name) ?? released.get(name))?.secret === true ? stepOf(key, step.before, true) : step;
+  });
+}
+
+/** A secret that the file lacks may be kept out of it on purpose. */
+async function planDeletions(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  keys: readonly FileKey[],
+  hasSecrets?: true,
+): Promise<Change[]> {
+  return (await formerItems(client, namespace, keys)).flatMap(({ entry, list }) => {
+    const { key, secret } = entry;
+    if (!secret || hasSecrets) return { ...stepOf({ key, value: new Uint8Array() }, entry), outcome: 'deleted', list };
+    output.message(
+      `warning: the secret ${key} is not in the file, and stays; check that it still belongs to that item`,
+    );
+    return [];
   });
 }
 

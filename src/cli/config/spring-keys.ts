@@ -7,6 +7,7 @@ interface Property {
   readonly name: string;
   readonly key: string;
   readonly text: string;
+  readonly isEmptyList: boolean;
   readonly problem: PlacedKey['problem'];
 }
 
@@ -58,9 +59,14 @@ export function springKeys(
   }
   const keys = [...profiles].flatMap(([profile, units]) => {
     const start = profile === '' ? prefix : `${prefix.slice(0, -1)},${profile}/`;
-    return [...units.values()].flat().map(({ key, problem, text }) => {
-      const [, list] = /^(.*?)\[\d+\]/s.exec(key) ?? [];
-      return { key: start + key, value: Buffer.from(text), problem, ...(list && { list: start + list }) };
+    return [...units.values()].flatMap((unit) => {
+      const list = listOf(unit);
+      return unit.map(({ key, problem, text }) => ({
+        key: start + key,
+        value: Buffer.from(text),
+        problem,
+        ...(list && { list: start + list }),
+      }));
     });
   });
   if (profiles.has('default'))
@@ -72,7 +78,9 @@ function propertiesOf(document: YamlDocument, value: unknown, path: Path = [], n
   const children = Array.isArray(value) ? [...value.entries()] : isGroup(value) ? Object.entries(value) : [];
   if (children.length === 0) {
     const text = typeof value === 'string' ? value : '';
-    return isGroup(value) ? [] : [{ name, key, text, problem: (what) => document.problem(path, what) }];
+    return isGroup(value)
+      ? []
+      : [{ name, key, text, isEmptyList: Array.isArray(value), problem: (what) => document.problem(path, what) }];
   }
   return children.flatMap(([part, child]) => {
     const text = typeof part === 'number' ? `[${part}]` : part;
@@ -84,6 +92,14 @@ function propertiesOf(document: YamlDocument, value: unknown, path: Path = [], n
 /** A later document replaces a whole list, and not only some of its items. */
 function unitOf({ name }: Property): string {
   return name.replace(/\[\d+\].*/s, '');
+}
+
+/** The key of the list that these properties are. A map may have numbers in brackets too, but needs no `[0]`. */
+function listOf(unit: readonly Property[]): string | undefined {
+  return unit.flatMap(({ isEmptyList, key }) => {
+    const [, before, index] = /^(.*?)\[(\d+)\]/s.exec(key) ?? [];
+    return (index === undefined ? isEmptyList && key : index === '0' && before) || [];
+  })[0];
 }
 
 function unitsOf(properties: readonly Property[]): Map<string, Property[]> {
