@@ -27,6 +27,7 @@ import { ServiceFetch } from './service-fetch.ts';
 import type { CallMeter, CallReporter } from '../tracing/call-reporter.ts';
 import type { ClientSpans } from '../tracing/client-spans.ts';
 import type { Instance, ResolvedEndpoint } from '../types.ts';
+import { LongestPause } from '../tracing/call-meter.ts';
 
 /** @internal */
 export interface ResolverParts extends FeedParts {
@@ -155,7 +156,7 @@ export class ServiceResolver {
       this.counted(0, 'noInstance');
       throw this.noInstance();
     }
-    const { id } = picked;
+    const { cluster, id } = picked;
     this.started(id);
     const measured = this.timed(id);
     let isOpen = true;
@@ -173,15 +174,10 @@ export class ServiceResolver {
     const bodyAbandoned = (): void => {
       if (isSuccess) this.#meter?.abandon(latencyMs ?? 0, picked.version, id);
     };
-    let [receivedMs, pauseMs] = [Number.POSITIVE_INFINITY, 0];
-    const received = (): void => {
-      const nowMs = clock.monotonicMs();
-      pauseMs = Math.max(pauseMs, nowMs - receivedMs);
-      receivedMs = nowMs;
-    };
+    const pause = new LongestPause();
+    const received = (): void => void pause.after(clock.monotonicMs());
     const bodyEnded = (): void => {
-      received();
-      if (isSuccess) this.#meter?.paused(pauseMs, picked.version, id);
+      if (isSuccess) this.#meter?.paused(pause.after(clock.monotonicMs()), picked.version, id);
     };
     const retried = (): void => {
       if (isError) this.retried(picked);
@@ -204,8 +200,7 @@ export class ServiceResolver {
       // An error response proves that the connection works.
       if (outcome.failed && !outcome.erred) this.unreachable(id);
     };
-    const cut =
-      picked.cluster === undefined || this.#options.cluster ? undefined : this.#clusters.signalOf(picked.cluster);
+    const cut = cluster === undefined || this.#options.cluster ? undefined : this.#clusters.signalOf(cluster);
     const endpoint = {
       done,
       measured,

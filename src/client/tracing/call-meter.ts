@@ -166,3 +166,19 @@ export class CallMeter {
     return taken;
   }
 }
+
+/**
+ * Of one response body.
+ * @internal
+ */
+export class LongestPause {
+  #lastMs = Number.POSITIVE_INFINITY;
+  #longestMs = 0;
+
+  /** Notes the headers, a part or the end, and returns the longest pause so far. */
+  after(nowMs: number): number {
+    this.#longestMs = Math.max(this.#longestMs, nowMs - this.#lastMs);
+    this.#lastMs = nowMs;
+    return this.#longestMs;
+  }
+}
