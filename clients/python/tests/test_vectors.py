@@ -115,6 +115,15 @@ def test_routing(case: Json, monkeypatch: pytest.MonkeyPatch) -> None:
             getattr(replay, step["op"])(step)
 
 
+def test_a_retry_leaves_a_group_whose_other_targets_are_avoided(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The libraries differ in this, so it is no shared vector."""
+    for _ in range(20):
+        replay = Replay(())
+        monkeypatch.setattr(_feed, "monotonic", replay.now)
+        replay.answer({"cluster": "one", "targets": [{"id": "a"}, {"id": "b"}, {"id": "c"}, {"id": "d", "group": 1}]})
+        replay.calls({"to": ["a", "b"], "ends": ["unavailable"], "retries": [["c"], ["d"]]})
+
+
 def answer_of(response: Json) -> wire.FollowResponse:
     header = wire.ResponseHeader(cluster_id=response["cluster"], revision=response["revision"])
     rule = response.get("rule")

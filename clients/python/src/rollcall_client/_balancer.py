@@ -182,12 +182,14 @@ class Balancer:
         targets = {server.target for server in tried}
 
         def rank(server: Server) -> tuple[int, ...]:
+            priority = server.priority if server.kept or self._fresh_are_called else max(server.priority, _LAST_RESORT)
             return (
                 not (last.kept or (server.kept and server.priority == 0)),  # A backup may list many dead instances.
                 server.cluster == last.cluster != "",  # A remote cluster may be cut off as a whole.
-                server.group != last.group,
+                server.group != last.group and priority >= _LAST_RESORT,
                 server in self._avoided,
-                server.priority if server.kept or self._fresh_are_called else max(server.priority, _LAST_RESORT),
+                server.group != last.group,
+                priority,
                 server.avoided_until > now,
             )
 

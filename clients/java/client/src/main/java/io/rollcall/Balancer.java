@@ -67,6 +67,9 @@ final class Balancer {
 
     private long avoidedUntil = Long.MIN_VALUE;
 
+    /** Until then, an open call shows whether the target has recovered. */
+    private long trialUntil = Long.MIN_VALUE;
+
     /** Positions in the sequence of all outcomes; 0: none. */
     private long lastSuccess;
 
@@ -130,7 +133,13 @@ final class Balancer {
               new Shares(called.nodes().stream().filter(reachable).toList(), Node::share),
               reachable.and(usable));
     }
-    return first != null && passOverSlow ? orFasterPeer(first, usable) : first;
+    Node chosen = first != null && passOverSlow ? orFasterPeer(first, usable) : first;
+    // A target that still hangs would take many calls before the first one times out.
+    Node peer =
+        chosen != null && isOnTrial(chosen)
+            ? peerOf(chosen, usable.and(node -> !isOnTrial(node)))
+            : null;
+    return peer == null ? chosen : peer;
   }
 
   /** Returns a usable target of the same group and priority that is not failing, or null. */
@@ -199,8 +208,16 @@ final class Balancer {
     budget = Math.min(MAX_BUDGET, budget + 1);
   }
 
+  /** The first call after an avoidance is a trial. */
+  synchronized void started(Node node) {
+    if (node.health.failures > 0) {
+      node.health.trialUntil = clock.getAsLong() + avoidanceMs(node.health.failures - 1);
+    }
+  }
+
   synchronized void ended(Node node, Outcome outcome, Reason reason) {
     Health health = node.health;
+    health.trialUntil = Long.MIN_VALUE;
     health.unconnected = reason == Reason.NO_CONNECTION || reason == Reason.TLS;
     misses.values().removeIf(missed -> health.unconnected || !missed.isEmpty());
     outcomes++;
@@ -216,8 +233,7 @@ final class Balancer {
     health.errors = Math.min(MAX_ERRORS, health.errors + 1);
     if (!isFailing(node)
         && (outcome == Outcome.UNAVAILABLE || outcome == Outcome.NO_RESPONSE || isOutlier(node))) {
-      health.avoidedUntil =
-          clock.getAsLong() + Math.min(MAX_AVOID_MS, MIN_AVOID_MS << health.failures);
+      health.avoidedUntil = clock.getAsLong() + avoidanceMs(health.failures);
       health.failures = Math.min(16, health.failures + 1);
       health.firstError = outcomes;
       divisions.clear();
@@ -382,6 +398,14 @@ final class Balancer {
     return node.health.errors >= MAX_ERRORS
         && groupOf(node).stream()
             .anyMatch(other -> other.health.lastSuccess > node.health.firstError);
+  }
+
+  private static long avoidanceMs(int formerFailures) {
+    return Math.min(MAX_AVOID_MS, MIN_AVOID_MS << formerFailures);
+  }
+
+  private boolean isOnTrial(Node node) {
+    return clock.getAsLong() < node.health.trialUntil;
   }
 
   private boolean isFailing(Node node) {

@@ -63,6 +63,7 @@ public final class Pick {
     this.parent = parent;
     this.span =
         parent == null ? null : Spans.startAttempt(parent, resolver.service(), node.destination());
+    resolver.balancer().started(node);
     if (previous == null) {
       resolver.balancer().countCall();
     }

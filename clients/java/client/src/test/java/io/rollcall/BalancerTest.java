@@ -56,6 +56,18 @@ class BalancerTest {
     assertPercentages(Map.of(1, 50, 2, 50));
   }
 
+  @Test
+  void allowsOneTrialAfterAnAvoidance() {
+    update(target(1), target(2));
+    var first = balancer.nodes().get(0);
+    balancer.ended(first, Outcome.NO_RESPONSE, Reason.TIMEOUT);
+    now.addAndGet(11_000);
+    balancer.started(first);
+    assertPercentages(Map.of(2, 100));
+    balancer.ended(first, Outcome.SUCCESS, Reason.NONE);
+    assertPercentages(Map.of(1, 50, 2, 50));
+  }
+
   private static Target.Builder near(int port) {
     var target = target(port);
     target.getEndpointBuilder().setZone("here");

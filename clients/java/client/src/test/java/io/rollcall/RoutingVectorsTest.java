@@ -168,8 +168,10 @@ class RoutingVectorsTest {
       return;
     }
     Map<String, Integer> counts =
-        picks(PICKS)
-            .collect(Collectors.toMap(RoutingVectorsTest::addressOf, pick -> 1, Integer::sum));
+        draws()
+            .collect(
+                Collectors.toMap(
+                    node -> node.target().getEndpoint().getAddress(), node -> 1, Integer::sum));
     if (!step.partial) {
       assertEquals(step.percent.keySet(), counts.keySet());
     }
@@ -179,7 +181,22 @@ class RoutingVectorsTest {
   }
 
   private Pick pickAt(String address) {
-    return picks(PICKS).filter(pick -> addressOf(pick).equals(address)).findFirst().orElseThrow();
+    var node =
+        draws()
+            .filter(each -> each.target().getEndpoint().getAddress().equals(address))
+            .findFirst();
+    return new Pick(resolver, node.orElseThrow(), null, null);
+  }
+
+  /** Each earns its part of a retry, but starts no call, which could be a trial. */
+  private Stream<Balancer.Node> draws() {
+    var balancer = resolver.balancer();
+    return Stream.generate(
+            () -> {
+              balancer.countCall();
+              return balancer.pick(node -> true);
+            })
+        .limit(PICKS);
   }
 
   private Stream<Pick> picks(int count) {
