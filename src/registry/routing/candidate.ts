@@ -16,7 +16,7 @@ import {
 import type * as wire from '../../gen/responses.ts';
 
 /** An instance with the endpoint at which to call it. */
-export interface ResolvedEndpoint extends Omit<RoutedEndpoint, 'cluster' | 'priority' | 'share'> {
+interface ResolvedEndpoint extends Omit<RoutedEndpoint, 'cluster' | 'priority' | 'share'> {
   /** Absent: the local cluster. */
   readonly cluster?: string;
 }
