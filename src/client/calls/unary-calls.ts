@@ -208,7 +208,11 @@ export class UnaryCalls {
     const { size } = this.#options.pool;
     const others = size === 1 ? '' : `; nor to the ${size === 2 ? 'other address' : `${size - 1} other addresses`}`;
     const { code, reason, address } = bestError;
-    return new ClientError(code, reason, `${bestError.message}${others}`, { address, cause: bestError });
+    return new ClientError(code, reason, `${bestError.message}${others}`, {
+      address,
+      facts: bestError.facts,
+      cause: bestError,
+    });
   }
 
   /** The error for the caller, with what is known from all attempts. */

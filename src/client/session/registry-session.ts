@@ -394,7 +394,11 @@ export class RegistrySession implements session.Session {
     const trouble = this.#link.isOpen ? undefined : this.#lastTrouble;
     const message = `no answer within ${timeoutMs} ms${trouble === undefined ? '' : `: ${trouble.message}`}`;
     const code = trouble === undefined ? 'DEADLINE_EXCEEDED' : trouble.code;
-    return new ClientError(code, trouble?.reason ?? 'TIMEOUT', message, { address: trouble?.address, mayHaveApplied });
+    return new ClientError(code, trouble?.reason ?? 'TIMEOUT', message, {
+      address: trouble?.address,
+      facts: trouble?.facts,
+      mayHaveApplied,
+    });
   }
 
   #later(report: () => void): void {
@@ -447,7 +451,14 @@ function rejectionOf({ drainMs, repeated, kind, key }: Operation, result: Operat
 
 function withOutcome(error: ClientError, mayHaveApplied: boolean): ClientError {
   const { code, reason, message, field, retryAfterMs, address } = error;
-  return new ClientError(code, reason, message, { field, retryAfterMs, address, mayHaveApplied, cause: error });
+  return new ClientError(code, reason, message, {
+    field,
+    retryAfterMs,
+    address,
+    facts: error.facts,
+    mayHaveApplied,
+    cause: error,
+  });
 }
 
 function newClosing(): Closing {

@@ -136,5 +136,10 @@ function withField(error: ClientError): ClientError {
   const { code, reason, field = '', address } = error;
   const [prefix = ''] = fieldOfOperation.exec(field) ?? [];
   const message = error.message.replace(prefix, '');
-  return new ClientError(code, reason, message, { field: field.slice(prefix.length), address, cause: error });
+  return new ClientError(code, reason, message, {
+    field: field.slice(prefix.length),
+    address,
+    facts: error.facts,
+    cause: error,
+  });
 }

@@ -392,7 +392,12 @@ export class Watch implements AsyncIterableIterator<WatchBatch> {
     const trouble = this.#lastTrouble;
     const message = trouble === undefined ? `no answer within ${timeoutMs} ms` : trouble.message;
     const code = trouble === undefined ? 'DEADLINE_EXCEEDED' : trouble.code;
-    this.#end(new ClientError(code, trouble?.reason ?? 'TIMEOUT', message, { address: trouble?.address }));
+    this.#end(
+      new ClientError(code, trouble?.reason ?? 'TIMEOUT', message, {
+        address: trouble?.address,
+        facts: trouble?.facts,
+      }),
+    );
   }
 
   #end(error: ClientError | undefined): void {
