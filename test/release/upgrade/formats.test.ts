@@ -7,8 +7,7 @@ import { releases } from './releases.ts';
 
 it.each(releases)('the golden files keep every line that $name released', ({ folder }) => {
   // These vectors describe how a caller balances, which nothing stores or sends.
-  const vectors = ['slow-instance', 'kept-targets', 'avoidance', 'retries', 'held-rules'].map((name) => `${name}.json`);
-  const files = readdirSync(join(folder, 'test/golden')).filter((file) => !vectors.includes(file));
+  const files = readdirSync(join(folder, 'test/golden')).filter((file) => file !== 'slow-instance.json');
   expect(files).not.toEqual([]);
   const changed = files.flatMap((file) => {
     const current = new Set(readText(`test/golden/${file}`).split('\n'));
