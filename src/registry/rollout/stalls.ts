@@ -18,11 +18,11 @@ interface Bodies extends Pick<Side, 'latency' | 'pauses'> {
 }
 
 const noBodies: Bodies = { latency: noLatency, pauses: noLatency, successes: 0 };
-/** So many buckets double a duration. */
+/** The number of buckets in which a duration doubles. */
 const doubling = 4;
 /** Callers report all pauses from this bucket on. */
 const firstBucket = bucketOf(pauseUsMin) + 1;
-/** Older intervals fade only while the canary has so many calls, so that a quiet service keeps its evidence. */
+/** Older intervals fade only above `callsMin` calls to the canary, so that a quiet service keeps its evidence. */
 const fading = { factor: 0.9, callsMin: 200 } as const;
 const sensitivity = { excessMin: 0.05, rateMin: 0.01, isKnown: false } as const;
 
@@ -37,7 +37,7 @@ export class Stalls {
     this.#others = fadedSum(this.#others, factor, others);
   }
 
-  /** Whether so many of the canary's bodies come in parts that their failure would matter. */
+  /** Whether at least 5 % of the canary's response bodies are streamed. */
   get isStreaming(): boolean {
     return rateFrom(firstBucket, this.#canary) >= sensitivity.excessMin;
   }

@@ -95,7 +95,7 @@ it('hides a release whose key became secret between the read and the write', asy
 const config = (stdin: string, ...words: string[]): Promise<CliResult> =>
   cliWith(stdin, 'config', ...words, '--server', registry.address);
 
-it('keeps the release of a secret key secret, whoever writes it', async () => {
+it('keeps the release of a secret key secret if the library or `config set` writes it', async () => {
   for (const key of ['a', 'b']) await client.config.put(key, 'old', { secret: true });
   await client.config.put('a/.next', 'new', { flags: 5 });
   await config('', 'set', 'b/.next', 'new');

@@ -50,7 +50,7 @@ type counter struct {
 	retried        uint32
 	total, slowest time.Duration
 	buckets        histogram  // Only successful calls.
-	pauses         *histogram // Only the counter of a whole version has any.
+	pauses         *histogram // Nil except in the counter of a whole version.
 }
 
 func (c *counter) ownPauses() *histogram {
