@@ -243,6 +243,8 @@ export interface FollowResponse {
   readonly warmUpMs: number;
   readonly rule: CallerRule | undefined;
   readonly drained: DrainedInstances | undefined;
+  readonly unheardClusters: readonly string[];
+  readonly ruleRevision: number;
 }
 
 export function writeFollowResponse(writer: WireWriter, message: FollowResponse): void {
@@ -259,6 +261,8 @@ export function writeFollowResponse(writer: WireWriter, message: FollowResponse)
   writer.uint(11, Math.ceil(message.warmUpMs));
   if (message.rule !== undefined) { writeCallerRule(writer.beginMessage(12), message.rule); writer.endMessage(); }
   if (message.drained !== undefined) { writeDrainedInstances(writer.beginMessage(13), message.drained); writer.endMessage(); }
+  for (const item of message.unheardClusters) writer.stringPresent(14, item);
+  writer.uint(15, message.ruleRevision);
 }
 
 export interface ExplainResponse {

@@ -19722,6 +19722,12 @@ export namespace rollcall {
             /** FollowResponse drained. */
             drained?: (rollcall.v1.DrainedInstances.$Properties|null);
 
+            /** FollowResponse unheardClusters. */
+            unheardClusters: string[];
+
+            /** FollowResponse ruleRevision. */
+            ruleRevision: number;
+
             /**
              * Creates a new FollowResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -19792,6 +19798,12 @@ export namespace rollcall {
 
                 /** FollowResponse drained */
                 drained?: (rollcall.v1.DrainedInstances.$Properties|null);
+
+                /** FollowResponse unheardClusters */
+                unheardClusters?: (string[]|null);
+
+                /** FollowResponse ruleRevision */
+                ruleRevision?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -28177,6 +28177,7 @@ export const rollcall = $root.rollcall = (() => {
                 this.targets = [];
                 this.staleClusters = [];
                 this.excluded = [];
+                this.unheardClusters = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -28196,6 +28197,8 @@ export const rollcall = $root.rollcall = (() => {
             FollowResponse.prototype.warmUpMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             FollowResponse.prototype.rule = null;
             FollowResponse.prototype.drained = null;
+            FollowResponse.prototype.unheardClusters = $util.emptyArray;
+            FollowResponse.prototype.ruleRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
 
             FollowResponse.create = function(properties) {
                 return new FollowResponse(properties);
@@ -28237,6 +28240,11 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.CallerRule.encode(message.rule, writer.uint32(98).fork(), _depth + 1).ldelim();
                 if (message.drained != null && $Object.hasOwnProperty.call(message, "drained"))
                     $root.rollcall.v1.DrainedInstances.encode(message.drained, writer.uint32(106).fork(), _depth + 1).ldelim();
+                if (message.unheardClusters != null && message.unheardClusters.length)
+                    for (let i = 0; i < message.unheardClusters.length; ++i)
+                        writer.uint32(114).string(message.unheardClusters[i]);
+                if (message.ruleRevision != null && $Object.hasOwnProperty.call(message, "ruleRevision") && (typeof message.ruleRevision === "object" ? message.ruleRevision.low || message.ruleRevision.high : message.ruleRevision !== 0))
+                    writer.uint32(120).uint64(message.ruleRevision);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -28373,6 +28381,23 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.drained = $root.rollcall.v1.DrainedInstances.decode(reader, reader.size(), $undefined, _depth + 1, message.drained);
+                            continue;
+                        }
+                    case 14: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.unheardClusters && message.unheardClusters.length))
+                                message.unheardClusters = [];
+                            message.unheardClusters.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 15: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.ruleRevision = value;
+                            else
+                                delete message.ruleRevision;
                             continue;
                         }
                     }

@@ -57,6 +57,7 @@ class Replay:
             fail_open=wire.FAIL_OPEN_MODE_OFF if step.get("failOpenOff") else wire.FAIL_OPEN_MODE_CHECKS,
             excluded=step.get("excluded"),
             stale_clusters=step.get("staleClusters"),
+            unheard_clusters=step.get("unheardClusters"),
             warm_up_ms=1,
         )
         if drained := step.get("drained"):

@@ -26,6 +26,8 @@ export interface RoutingAnswer {
   /** Above 0: the shares include a warm-up. Absent in a watch, and in older cache files. */
   readonly warmUpMs?: number;
   readonly staleClusters: readonly string[];
+  /** Absent in a watch, and in older cache files. */
+  readonly unheardClusters?: readonly string[];
   /** Only for traces. */
   readonly excluded: readonly string[];
   /** As in rollcall.v1.DrainedInstances. Absent in older cache files. */
@@ -36,7 +38,7 @@ export interface RoutingAnswer {
 
 /** @internal */
 export function fromFollowResponse(response: rollcall.v1.FollowResponse): RoutingAnswer {
-  const { degraded, excluded, failOpen, staleClusters, warmUpMs, whyEmpty } = response;
+  const { degraded, excluded, failOpen, staleClusters, unheardClusters, warmUpMs, whyEmpty } = response;
   const { clusterId, revision } = fromHeader(response.header);
   const targets = (response.targets as rollcall.v1.Target[]).flatMap(
     ({ endpoint, group, incarnation, priority, share }) => {
@@ -61,6 +63,7 @@ export function fromFollowResponse(response: rollcall.v1.FollowResponse): Routin
     failsOpen,
     warmUpMs,
     staleClusters,
+    unheardClusters,
     excluded,
     drained,
   };

@@ -313,9 +313,12 @@ export class RoutingFeed implements Follower {
 }
 
 /** A member that has restarted has no instances of a cluster that it cannot reach, although they may still work. */
-function targetsAfter(before: RoutingAnswer['targets'], { staleClusters, targets }: RoutingAnswer): typeof before {
-  if (targets.length > 0 || staleClusters.length === 0) return targets;
-  return before.filter(({ cluster }) => cluster !== undefined && staleClusters.includes(cluster));
+function targetsAfter(
+  before: RoutingAnswer['targets'],
+  { targets, unheardClusters = [] }: RoutingAnswer,
+): typeof before {
+  if (targets.length > 0 || unheardClusters.length === 0) return targets;
+  return before.filter(({ cluster }) => cluster !== undefined && unheardClusters.includes(cluster));
 }
 
 /** A stale read may come from a member that has not yet applied the held rule. A stronger rule still counts. */

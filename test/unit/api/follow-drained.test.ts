@@ -1,4 +1,4 @@
-// The size of routing answers in a service with 100,000 instances.
+// The routing answers of a member, for given instances and remote clusters.
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { callableSet, defaultFailOpen } from '../../../src/domain/routing/callable-set.ts';
@@ -14,16 +14,13 @@ function instance(i: number, drained: boolean): Candidate {
   return { id: `web-${i}`.padEnd(20, 'x'), drained, ...endpoint, ...state };
 }
 
-it.each([
-  { drained: 11_000, targets: 8_192, listed: 11_000, tooMany: false },
-  { drained: 33_000, targets: 16_384, listed: 0, tooMany: true },
-])('stays within its limit with $drained drained instances', ({ drained, listed, targets, tooMany }) => {
-  const set = callableSet(Array.from({ length: 100_000 }, (_, i) => instance(i, i < drained)));
+function encoded(instances: readonly Candidate[], sources: readonly object[] = []): Uint8Array {
+  const set = callableSet(instances);
   const clusters = {
     read: () => ({ set }),
     isPending: () => false,
     follow: () => () => undefined,
-    sources: () => [],
+    sources: () => sources,
     callerRuleOf: () => undefined,
     failOpenOf: () => defaultFailOpen,
     warmUpMsOf: () => 0,
@@ -34,7 +31,26 @@ it.each([
     { zone: '', seed: 'x', limit: Infinity },
     () => undefined,
   );
-  const { bytes } = must(subscription.read(), 'the answer');
+  return must(subscription.read(), 'the answer').bytes;
+}
+
+it('tells the clusters of which it has no data from those that are only stale', () => {
+  const sources = [
+    { cluster: 'stale', isStale: true },
+    { cluster: 'unheard', isUnheard: true },
+    { cluster: 'pending', isUnheard: true, isPending: true },
+  ];
+  expect(rollcall.v1.FollowResponse.decode(encoded([instance(0, false)], sources))).toMatchObject({
+    staleClusters: ['stale', 'unheard'],
+    unheardClusters: ['unheard'],
+  });
+});
+
+it.each([
+  { drained: 11_000, targets: 8_192, listed: 11_000, tooMany: false },
+  { drained: 33_000, targets: 16_384, listed: 0, tooMany: true },
+])('stays within its limit with $drained drained instances', ({ drained, listed, targets, tooMany }) => {
+  const bytes = encoded(Array.from({ length: 100_000 }, (_, i) => instance(i, i < drained)));
   const answer = rollcall.v1.FollowResponse.decode(bytes);
   expect(bytes.length).toBeLessThanOrEqual(followLimits.answerBytesMax);
   expect([answer.targets.length, answer.drained?.ids?.length, answer.drained?.tooMany]).toEqual([

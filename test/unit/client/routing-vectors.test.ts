@@ -14,7 +14,8 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { readText } from '../../kit/project/project.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
 
-interface AnswerStep extends Pick<rollcall.v1.FollowResponse.$Properties, 'drained' | 'excluded' | 'staleClusters'> {
+interface AnswerStep
+  extends Pick<rollcall.v1.FollowResponse.$Properties, 'drained' | 'excluded' | 'staleClusters' | 'unheardClusters'> {
   cluster: string;
   failOpenOff?: boolean;
   targets: ({ id: string; address?: string; cluster?: string } & rollcall.v1.Target.$Properties)[];

@@ -934,22 +934,24 @@ func (x *FollowOpen) GetViaGateways() bool {
 }
 
 type FollowResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FollowId      uint64                 `protobuf:"varint,1,opt,name=follow_id,json=followId,proto3" json:"follow_id,omitempty"`
-	Header        *ResponseHeader        `protobuf:"bytes,2,opt,name=header,proto3" json:"header,omitempty"`
-	Sequence      uint64                 `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Targets       []*Target              `protobuf:"bytes,4,rep,name=targets,proto3" json:"targets,omitempty"`
-	Degraded      bool                   `protobuf:"varint,5,opt,name=degraded,proto3" json:"degraded,omitempty"`
-	WhyEmpty      string                 `protobuf:"bytes,6,opt,name=why_empty,json=whyEmpty,proto3" json:"why_empty,omitempty"`
-	ErrorStatus   []byte                 `protobuf:"bytes,7,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
-	FailOpen      FailOpenMode           `protobuf:"varint,8,opt,name=fail_open,json=failOpen,proto3,enum=rollcall.goclient.FailOpenMode" json:"fail_open,omitempty"`
-	StaleClusters []string               `protobuf:"bytes,9,rep,name=stale_clusters,json=staleClusters,proto3" json:"stale_clusters,omitempty"`
-	Excluded      []string               `protobuf:"bytes,10,rep,name=excluded,proto3" json:"excluded,omitempty"`
-	WarmUpMs      uint64                 `protobuf:"varint,11,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
-	Rule          *CallerRule            `protobuf:"bytes,12,opt,name=rule,proto3" json:"rule,omitempty"`
-	Drained       *DrainedInstances      `protobuf:"bytes,13,opt,name=drained,proto3" json:"drained,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	FollowId        uint64                 `protobuf:"varint,1,opt,name=follow_id,json=followId,proto3" json:"follow_id,omitempty"`
+	Header          *ResponseHeader        `protobuf:"bytes,2,opt,name=header,proto3" json:"header,omitempty"`
+	Sequence        uint64                 `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Targets         []*Target              `protobuf:"bytes,4,rep,name=targets,proto3" json:"targets,omitempty"`
+	Degraded        bool                   `protobuf:"varint,5,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	WhyEmpty        string                 `protobuf:"bytes,6,opt,name=why_empty,json=whyEmpty,proto3" json:"why_empty,omitempty"`
+	ErrorStatus     []byte                 `protobuf:"bytes,7,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
+	FailOpen        FailOpenMode           `protobuf:"varint,8,opt,name=fail_open,json=failOpen,proto3,enum=rollcall.goclient.FailOpenMode" json:"fail_open,omitempty"`
+	StaleClusters   []string               `protobuf:"bytes,9,rep,name=stale_clusters,json=staleClusters,proto3" json:"stale_clusters,omitempty"`
+	Excluded        []string               `protobuf:"bytes,10,rep,name=excluded,proto3" json:"excluded,omitempty"`
+	WarmUpMs        uint64                 `protobuf:"varint,11,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
+	Rule            *CallerRule            `protobuf:"bytes,12,opt,name=rule,proto3" json:"rule,omitempty"`
+	Drained         *DrainedInstances      `protobuf:"bytes,13,opt,name=drained,proto3" json:"drained,omitempty"`
+	UnheardClusters []string               `protobuf:"bytes,14,rep,name=unheard_clusters,json=unheardClusters,proto3" json:"unheard_clusters,omitempty"`
+	RuleRevision    uint64                 `protobuf:"varint,15,opt,name=rule_revision,json=ruleRevision,proto3" json:"rule_revision,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FollowResponse) Reset() {
@@ -1071,6 +1073,20 @@ func (x *FollowResponse) GetDrained() *DrainedInstances {
 		return x.Drained
 	}
 	return nil
+}
+
+func (x *FollowResponse) GetUnheardClusters() []string {
+	if x != nil {
+		return x.UnheardClusters
+	}
+	return nil
+}
+
+func (x *FollowResponse) GetRuleRevision() uint64 {
+	if x != nil {
+		return x.RuleRevision
+	}
+	return 0
 }
 
 type DrainedInstances struct {
@@ -6336,7 +6352,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x0ecaller_service\x18\x03 \x01(\tR\rcallerService\x12\x16\n" +
 	"\x06prefer\x18\x04 \x03(\tR\x06prefer\x12#\n" +
 	"\rwith_metadata\x18\x05 \x01(\bR\fwithMetadata\x12!\n" +
-	"\fvia_gateways\x18\x06 \x01(\bR\vviaGateways\"\xa6\x04\n" +
+	"\fvia_gateways\x18\x06 \x01(\bR\vviaGateways\"\xf6\x04\n" +
 	"\x0eFollowResponse\x12\x1b\n" +
 	"\tfollow_id\x18\x01 \x01(\x04R\bfollowId\x129\n" +
 	"\x06header\x18\x02 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x1a\n" +
@@ -6352,7 +6368,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\n" +
 	"warm_up_ms\x18\v \x01(\x04R\bwarmUpMs\x121\n" +
 	"\x04rule\x18\f \x01(\v2\x1d.rollcall.goclient.CallerRuleR\x04rule\x12=\n" +
-	"\adrained\x18\r \x01(\v2#.rollcall.goclient.DrainedInstancesR\adrained\"?\n" +
+	"\adrained\x18\r \x01(\v2#.rollcall.goclient.DrainedInstancesR\adrained\x12)\n" +
+	"\x10unheard_clusters\x18\x0e \x03(\tR\x0funheardClusters\x12#\n" +
+	"\rrule_revision\x18\x0f \x01(\x04R\fruleRevision\"?\n" +
 	"\x10DrainedInstances\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x19\n" +
 	"\btoo_many\x18\x02 \x01(\bR\atooMany\"\xb5\x01\n" +

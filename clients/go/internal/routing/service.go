@@ -153,7 +153,7 @@ func (s *Service) Update(answer *pb.FollowResponse, problem error) (keeping bool
 	if answer != nil && len(answer.Targets) == 0 {
 		// A restarted member has no instances of a cluster that it cannot reach, although they may still work.
 		answer.Targets = slices.DeleteFunc(slices.Clone(s.answer.GetTargets()), func(t *pb.Target) bool {
-			return !slices.Contains(answer.StaleClusters, t.Endpoint.GetCluster())
+			return !slices.Contains(answer.UnheardClusters, t.Endpoint.GetCluster())
 		})
 	}
 	if failsOpen(s.answer) && s.answer.GetHeader().GetClusterId() != answer.GetHeader().GetClusterId() {

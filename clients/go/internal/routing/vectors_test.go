@@ -25,11 +25,12 @@ type routingStep struct {
 		IDs     []string
 		TooMany bool
 	}
-	Excluded, StaleClusters, To, Ends []string
-	FailOpenOff, Partial              bool
-	Retries                           [][]string
-	Percent                           map[string]float64
-	Ms, Calls, Retried                int
+	StaleClusters, UnheardClusters []string
+	Excluded, To, Ends             []string
+	FailOpenOff, Partial           bool
+	Retries                        [][]string
+	Percent                        map[string]float64
+	Ms, Calls, Retried             int
 }
 
 var vectorEnds = map[string]struct {
@@ -97,6 +98,7 @@ func replayRouting(t *testing.T, s *Service, steps []routingStep) {
 func (step routingStep) answer() *pb.FollowResponse {
 	answer := Answer(step.Cluster, 1)
 	answer.Excluded, answer.StaleClusters, answer.WarmUpMs = step.Excluded, step.StaleClusters, 1
+	answer.UnheardClusters = step.UnheardClusters
 	if step.FailOpenOff {
 		answer.FailOpen = pb.FailOpenMode_FAIL_OPEN_MODE_OFF
 	}

@@ -46,7 +46,7 @@ class Feed:
         if self.answer is not None and not answer.targets:
             # A restarted member has no instances of a cluster that it cannot reach, although they may still work.
             answer.targets.extend(
-                each for each in self.answer.targets if each.endpoint.cluster in answer.stale_clusters
+                each for each in self.answer.targets if each.endpoint.cluster in answer.unheard_clusters
             )
         with self._mutex:
             self._balancer.update(answer, monotonic())

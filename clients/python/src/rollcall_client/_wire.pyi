@@ -381,7 +381,9 @@ class FollowResponse(_message.Message):
     warm_up_ms: int
     rule: CallerRule
     drained: DrainedInstances
-    def __init__(self, follow_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., sequence: _Optional[int] = ..., targets: _Optional[_Iterable[_Union[Target, _Mapping]]] = ..., degraded: _Optional[bool] = ..., why_empty: _Optional[str] = ..., error_status: _Optional[bytes] = ..., fail_open: _Optional[_Union[FailOpenMode, str]] = ..., stale_clusters: _Optional[_Iterable[str]] = ..., excluded: _Optional[_Iterable[str]] = ..., warm_up_ms: _Optional[int] = ..., rule: _Optional[_Union[CallerRule, _Mapping]] = ..., drained: _Optional[_Union[DrainedInstances, _Mapping]] = ...) -> None: ...
+    unheard_clusters: _containers.RepeatedScalarFieldContainer[str]
+    rule_revision: int
+    def __init__(self, follow_id: _Optional[int] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., sequence: _Optional[int] = ..., targets: _Optional[_Iterable[_Union[Target, _Mapping]]] = ..., degraded: _Optional[bool] = ..., why_empty: _Optional[str] = ..., error_status: _Optional[bytes] = ..., fail_open: _Optional[_Union[FailOpenMode, str]] = ..., stale_clusters: _Optional[_Iterable[str]] = ..., excluded: _Optional[_Iterable[str]] = ..., warm_up_ms: _Optional[int] = ..., rule: _Optional[_Union[CallerRule, _Mapping]] = ..., drained: _Optional[_Union[DrainedInstances, _Mapping]] = ..., unheard_clusters: _Optional[_Iterable[str]] = ..., rule_revision: _Optional[int] = ...) -> None: ...
 
 class ReportCallsRequest(_message.Message):
     namespace: str

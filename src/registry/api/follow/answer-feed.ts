@@ -104,13 +104,13 @@ function describeService(clusters: ClusterView, query: ClusterQuery, service: Se
   if (query.cluster !== undefined) clusters.assertComplete(query);
   const { set } = service;
   const rule = clusters.callerRuleOf(query);
+  const unheard = sources.filter(({ isPending, isUnheard }) => isUnheard && !isPending);
   return {
     degraded: set.degraded,
     whyEmpty: set.instances.length > 0 ? '' : whyEmpty(query, service),
     failOpen: clusters.failOpenOf(query).mode,
-    staleClusters: sources
-      .filter(({ isPending, isStale, isUnheard }) => isStale || (isUnheard && !isPending))
-      .map(({ cluster }) => cluster),
+    staleClusters: sources.filter((each) => each.isStale || unheard.includes(each)).map(({ cluster }) => cluster),
+    unheardClusters: unheard.map(({ cluster }) => cluster),
     excluded: excludedFrom(set),
     drained: drainedOf(set),
     warmUpMs: clusters.warmUpMsOf(query),

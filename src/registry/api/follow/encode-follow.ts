@@ -10,7 +10,8 @@ import type { Header } from '../types.ts';
 
 // rollcall.v1.FollowResponse, in two parts: many follows share the answer, and each has its own id and sequence.
 
-export interface Answer extends Omit<FollowResponse, 'followId' | 'header' | 'sequence' | 'errorStatus' | 'targets'> {
+export interface Answer
+  extends Omit<FollowResponse, 'followId' | 'header' | 'sequence' | 'errorStatus' | 'targets' | 'ruleRevision'> {
   readonly targets: readonly RoutingTarget<Candidate>[];
   readonly failOpen: FailOpenMode;
 }
@@ -33,6 +34,8 @@ const empty: FollowResponse = {
   warmUpMs: 0,
   rule: undefined,
   drained: undefined,
+  unheardClusters: [],
+  ruleRevision: 0,
 };
 
 /** Returns the number of targets that fit instead, if the answer is longer than `bytesMax`. */

@@ -217,7 +217,7 @@ final class Resolver {
       return false;
     }
     CallerRule former = rule;
-    accept(context.rules().answered(service, withStaleTargets(next)));
+    accept(context.rules().answered(service, withUnheardTargets(next)));
     // Otherwise the file keeps the former cluster's answer, which knows more.
     if (kept.isEmpty() || !Objects.equals(former, rule)) {
       boolean isEmpty = answer.getTargetsCount() == 0 && rule == null;
@@ -240,15 +240,15 @@ final class Resolver {
   /**
    * A restarted member has no instances of a cluster that it cannot reach, which may still work.
    */
-  private FollowResponse withStaleTargets(FollowResponse next) {
+  private FollowResponse withUnheardTargets(FollowResponse next) {
     if (answer == null || next.getTargetsCount() > 0) {
       return next;
     }
-    var stale =
+    List<String> clusters = next.getUnheardClustersList();
+    var unheard =
         answer.getTargetsList().stream()
-            .filter(
-                target -> next.getStaleClustersList().contains(target.getEndpoint().getCluster()));
-    return next.toBuilder().addAllTargets(stale.toList()).build();
+            .filter(target -> clusters.contains(target.getEndpoint().getCluster()));
+    return next.toBuilder().addAllTargets(unheard.toList()).build();
   }
 
   /** Earlier versions cached the instances for HTTP calls under this request. */

@@ -40,6 +40,7 @@ class RoutingVectorsTest {
       Drained drained,
       List<String> excluded,
       List<String> staleClusters,
+      List<String> unheardClusters,
       boolean failOpenOff,
       long ms,
       List<String> to,
@@ -110,6 +111,7 @@ class RoutingVectorsTest {
                     : FailOpenMode.FAIL_OPEN_MODE_CHECKS)
             .addAllExcluded(requireNonNullElse(step.excluded, List.of()))
             .addAllStaleClusters(requireNonNullElse(step.staleClusters, List.of()))
+            .addAllUnheardClusters(requireNonNullElse(step.unheardClusters, List.of()))
             .setWarmUpMs(1);
     if (step.drained != null) {
       answer
