@@ -37,9 +37,10 @@ type feed struct {
 	channels atomic.Int32  // The gRPC channels and watches that prevent its eviction.
 	stale    atomic.Bool   // The follow may start without a leader.
 
-	mu      sync.Mutex
-	answer  *pb.FollowResponse
-	failure *Error
+	mu       sync.Mutex
+	answer   *pb.FollowResponse
+	complete *pb.FollowResponse // The last answer that needed no kept targets.
+	failure  *Error
 }
 
 func (f *feed) request(stale bool) *pb.FollowOpen {
@@ -99,7 +100,7 @@ func (f *feed) start() {
 	case f.starting.Err() != nil:
 	case found:
 		c.log.Warn("no member responds; using cached instances", "service", f.query.Service)
-		cached.Rule = c.rules.recalled(f.query, cached)
+		c.rules.recalled(f.query, cached)
 		f.use(cached)
 	default:
 		f.service.Update(nil, waitError(ctx, "the instances of "+f.query.Service, f.failure))
@@ -120,11 +121,15 @@ func (f *feed) deliver(answer *pb.FollowResponse, stale bool) bool {
 		f.client.rules.recalled(f.query, cached)
 	}
 	former := f.answer.GetRule()
-	rule, isBehind := f.client.rules.answered(f.query, answer)
-	answer.Rule = rule
-	// Until a new cluster knows the kept targets, the former file is the better one, if it has the same rule.
-	if keeping := f.use(answer); !isBehind && (!keeping || !proto.Equal(former, rule)) {
-		f.client.cache.Store(f.cacheKey(), answer)
+	isBehind := f.client.rules.answered(f.query, answer)
+	// Until a new cluster knows the kept targets, only the rule changes in the file.
+	if keeping := f.use(answer); !isBehind && (!keeping || !proto.Equal(former, answer.Rule)) {
+		saved := f.complete
+		if keeping {
+			saved = proto.CloneOf(saved)
+			saved.Rule, saved.RuleRevision = answer.Rule, answer.RuleRevision
+		}
+		f.client.cache.Store(f.cacheKey(), saved)
 	}
 	return true
 }
@@ -134,7 +139,10 @@ func (f *feed) use(answer *pb.FollowResponse) (keeping bool) {
 	f.answer, f.failure = answer, nil
 	f.secure()
 	why := fmt.Sprintf("no instance of %s can be called; `rollcall explain %[1]s` says why", f.query.Service)
-	return f.service.Update(answer, newError(ErrNotCallable, "%s", cmp.Or(answer.WhyEmpty, why)))
+	if keeping = f.service.Update(answer, newError(ErrNotCallable, "%s", cmp.Or(answer.WhyEmpty, why))); !keeping {
+		f.complete = answer
+	}
+	return keeping
 }
 
 // fail records an error. A rejection ends the first wait, but nothing clears an answer.

@@ -33,17 +33,25 @@ func TestHeldRuleVectors(t *testing.T) {
 	type step struct {
 		Query, Holds     string
 		Cached, Response *vectorResponse
+		Restart          bool
 	}
 	for _, each := range membertest.Vectors[step](t, "held-rules") {
 		t.Run(each.Name, func(t *testing.T) {
 			rules := heldRules{all: map[serviceName]heldRule{}}
+			var saved *pb.FollowResponse
 			for i, step := range each.Steps {
 				query := routing.Query{Service: "web"}
 				query.AddTag(step.Query)
 				if step.Cached != nil {
 					rules.recalled(query, step.Cached.answer())
 				}
-				if rule, _ := rules.answered(query, step.Response.answer()); strength(rule) != vectorModes[step.Holds] {
+				if step.Restart {
+					clear(rules.all)
+					rules.recalled(query, saved)
+				}
+				saved = step.Response.answer()
+				rules.answered(query, saved)
+				if rule := saved.Rule; strength(rule) != vectorModes[step.Holds] {
 					t.Fatalf("step %d: holds %v, want %s", i, strength(rule), step.Holds)
 				}
 			}

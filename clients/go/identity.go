@@ -89,53 +89,59 @@ type heldRules struct {
 type serviceName struct{ namespace, name string }
 
 type heldRule struct {
-	rule   *pb.CallerRule
-	header *pb.ResponseHeader // Of the response or the cache file from which it came.
+	rule     *pb.CallerRule
+	revision uint64 // The highest known one of the cluster that the rule names.
 }
 
-// answered returns the rule that holds after an answer, and whether the answer is older and no stronger than that rule.
-// Neither a lagging member nor a restore or a loss of data, which change the cluster's id, may weaken it.
-func (h *heldRules) answered(query routing.Query, answer *pb.FollowResponse) (rule *pb.CallerRule, isBehind bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	key, cluster := serviceName{query.Namespace, query.Service}, answer.GetHeader().GetClusterId()
-	held := h.all[key]
-	if held.rule != nil && held.rule.ClusterId != cluster {
-		if answer.Rule.GetClusterId() != cluster {
-			return held.rule, false
-		}
-	} else if isOlder(answer.Header, held.header) {
-		if strength(answer.Rule) <= strength(held.rule) {
-			return held.rule, true
-		}
-		// The revision must not fall, also in the cache, or the member's next answer could weaken the rule.
-		answer.Header.Revision = held.header.Revision
-	}
-	// From now on it follows this cluster, which may soon get a stronger rule back from a relay.
-	if answer.Rule != nil {
-		answer.Rule.ClusterId = cluster
-	}
-	return h.hold(key, answer.Rule, answer.Header), false
-}
-
-// recalled returns the rule that holds with an answer from the cache, which may be older than the held rule.
-func (h *heldRules) recalled(query routing.Query, cached *pb.FollowResponse) *pb.CallerRule {
+// answered writes the rule that holds into an answer, and reports whether the answer was older and no stronger.
+// Neither a lagging member nor a restore or a loss of data, which change the cluster's id, may weaken a rule.
+func (h *heldRules) answered(query routing.Query, answer *pb.FollowResponse) (isBehind bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key := serviceName{query.Namespace, query.Service}
-	if held := h.all[key].rule; held != nil && strength(held) >= strength(cached.Rule) {
-		return held
+	cluster, revision := answer.Header.GetClusterId(), answer.Header.GetRevision()
+	held := h.all[key]
+	keeps := held.rule != nil && answer.Rule.GetClusterId() != cluster
+	if held.rule.GetClusterId() == cluster {
+		isBehind = revision < held.revision && strength(answer.Rule) <= strength(held.rule)
+		// The revision must not fall, or the member's next answer could weaken the rule.
+		keeps, revision = isBehind, max(revision, held.revision)
 	}
-	return h.hold(key, cached.Rule, cached.Header)
+	if !keeps {
+		held = heldRule{}
+		if answer.Rule != nil {
+			// From now on it follows this cluster, which may soon get a stronger rule back from a relay.
+			answer.Rule.ClusterId = cluster
+			held = heldRule{answer.Rule, revision}
+		}
+	}
+	h.hold(key, held, answer)
+	return isBehind
 }
 
-func (h *heldRules) hold(key serviceName, rule *pb.CallerRule, header *pb.ResponseHeader) *pb.CallerRule {
-	if rule == nil {
+// recalled writes the rule that holds into an answer from the cache, which may be older than the held rule.
+func (h *heldRules) recalled(query routing.Query, cached *pb.FollowResponse) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	key := serviceName{query.Namespace, query.Service}
+	held := h.all[key]
+	if held.rule == nil || strength(held.rule) < strength(cached.Rule) {
+		held = heldRule{cached.Rule, cached.RuleRevision}
+		// Files up to version 0.2.0 have only the revision of their answer.
+		if cached.Rule.GetClusterId() == cached.Header.GetClusterId() {
+			held.revision = max(held.revision, cached.Header.GetRevision())
+		}
+	}
+	h.hold(key, held, cached)
+}
+
+func (h *heldRules) hold(key serviceName, held heldRule, answer *pb.FollowResponse) {
+	answer.Rule, answer.RuleRevision = held.rule, held.revision
+	if held.rule == nil {
 		delete(h.all, key)
 	} else {
-		h.all[key] = heldRule{rule, header}
+		h.all[key] = held
 	}
-	return rule
 }
 
 // strength counts no rule as open, and a mode of a later version as the strongest.

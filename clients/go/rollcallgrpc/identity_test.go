@@ -261,7 +261,12 @@ func TestCacheGetsANewRuleWhileTargetsAreKept(t *testing.T) {
 		follow.Send(membertest.Answer("a", 1, "kept"))
 		follow.Send(enforced("restored", "web"))
 		client.Close()
-		expectMutualTLS(t, newCaller(t, config))
+		later := newCaller(t, config)
+		expectMutualTLS(t, later)
+		target, _, err := later.Pick(t.Context(), "web")
+		if err != nil || target.ID != "kept" {
+			t.Errorf("got %q, %v, want the kept target", target.ID, err)
+		}
 	})
 }
 

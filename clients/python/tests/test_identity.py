@@ -311,6 +311,20 @@ def test_the_cache_has_the_held_rule(
         later.pick("web")
 
 
+def test_a_new_rule_leaves_the_kept_targets_in_the_cache(
+    rules: Rules, client: Client, cluster: Cluster, files: dict[str, Any], tmp_path: Path
+) -> None:
+    rules.set(None, 1)
+    client.pick("web")
+    rules.set(ENFORCE, 2, cluster="restored")
+    client.close()
+    del cluster.automatic["Follow"]
+    limits.CACHE_AFTER = limits.STALE_AFTER = 0
+    with Client(cluster.addresses, timeout=TIMEOUT, cache=tmp_path / "cache", **files) as later:
+        pick = later.pick("web")
+        assert (pick.target.port, bool(pick.tls)) == (1, True)
+
+
 def test_a_restart_after_a_restore_keeps_the_rule(
     rules: Rules, client: Client, cluster: Cluster, tmp_path: Path
 ) -> None:

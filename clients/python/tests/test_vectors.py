@@ -136,7 +136,11 @@ def answer_of(response: Json) -> wire.FollowResponse:
 @pytest.mark.parametrize("case", vectors("held-rules"))
 def test_held_rules(case: Json) -> None:
     rules, service = HeldRules(), ("default", "web")
+    answer = wire.FollowResponse()
     for step in case["steps"]:
+        if step.get("restart"):
+            rules = HeldRules()
+            rules.recalled(service, answer)
         if "cached" in step:
             rules.recalled(service, answer_of(step["cached"]))
         answer = answer_of(step["response"])

@@ -34,6 +34,8 @@ export interface RoutingAnswer {
   readonly drained?: { readonly ids: readonly string[]; readonly tooMany: boolean };
   /** Absent: the service has none, or the answer comes from a watch. A feed replaces it with the held rule. */
   readonly rule?: CallerRule | undefined;
+  /** Only in cache files, and absent in older ones: the revision of `rule`, in the cluster that the rule names. */
+  readonly ruleRevision?: number | undefined;
 }
 
 /** @internal */

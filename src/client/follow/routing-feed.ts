@@ -16,10 +16,10 @@ import type { RoutingAnswer } from './routing-answer.ts';
 import { WatchRouting } from './watch-routing.ts';
 
 /**
- * A caller rule, with the response or the cache file from which it came.
+ * A caller rule, with the highest known revision of the cluster that it names.
  * @internal
  */
-export type HeldRule = Pick<RoutingAnswer, 'clusterId' | 'revision' | 'rule'>;
+export type HeldRule = Pick<RoutingAnswer, 'rule' | 'ruleRevision'>;
 
 /**
  * What the feeds of one client share.
@@ -119,13 +119,16 @@ export class RoutingFeed implements Follower {
     return [...(this.#loaded?.candidates.values() ?? [])];
   }
 
-  /** Writes the cache file, unless the answer came from there, or is behind and has no stronger rule. */
+  /**
+   * Writes the answer and the held rule to the cache file, unless the last answer came from there, or is behind and
+   * has no stronger rule.
+   */
   save(answer: RoutingAnswer): void {
     if (this.#last?.isCached !== false) return;
-    const revision = latestRevision(answer, this.#held);
-    if (revision === answer.revision) this.#cache?.write(answer);
-    else if (strengthOf(answer) > strengthOf(this.#cache?.read({ isQuiet: true })?.value))
-      this.#cache?.write({ ...answer, revision });
+    const held = this.#held;
+    const isBehind = this.#last.revision < latestRevision(this.#last, held);
+    if (isBehind && strengthOf(held) <= strengthOf(this.#cache?.read({ isQuiet: true })?.value)) return;
+    this.#cache?.write({ ...answer, rule: held?.rule, ruleRevision: held?.ruleRevision });
   }
 
   /**
@@ -268,7 +271,7 @@ export class RoutingFeed implements Follower {
   #heldRule(): HeldRule | undefined {
     const shared = this.#parts.rules.get(this.#ruleKey);
     const cached = this.#last === undefined ? this.#cache?.read({ isQuiet: true })?.value : undefined;
-    return strengthOf(cached) > strengthOf(shared) ? cached : shared;
+    return strengthOf(cached) > strengthOf(shared) ? cached && heldRuleIn(cached) : shared;
   }
 
   #hold(held: HeldRule | undefined): void {
@@ -327,13 +330,20 @@ function heldRuleAfter(held: HeldRule | undefined, answer: RoutingAnswer): HeldR
   const revision = latestRevision(answer, held);
   if (answer.revision < revision && strengthOf(answer) <= strengthOf(held)) return held;
   const rule = heldAfter(held?.rule, answer.rule, clusterId);
-  return rule === held?.rule ? held : { clusterId, revision, rule };
+  return rule === held?.rule ? held : rule && { rule, ruleRevision: revision };
+}
+
+/** Files up to version 0.2.0 have only the revision of their answer. */
+function heldRuleIn({ clusterId, revision, rule, ruleRevision }: RoutingAnswer): HeldRule {
+  return { rule, ruleRevision: ruleRevision ?? (rule?.clusterId === clusterId ? revision : 0) };
 }
 
 /** The revision of a held rule never falls, or the next response of a member that is behind could weaken it. */
-function latestRevision({ clusterId, revision }: RoutingAnswer, held: HeldRule | undefined): number {
-  const isComparable = held?.rule?.clusterId === clusterId && held.clusterId === clusterId;
-  return isComparable ? Math.max(revision, held.revision) : revision;
+function latestRevision(
+  { clusterId, revision }: Pick<RoutingAnswer, 'clusterId' | 'revision'>,
+  held: HeldRule | undefined,
+): number {
+  return held?.rule?.clusterId === clusterId ? Math.max(revision, held.ruleRevision ?? 0) : revision;
 }
 
 function strengthOf(held: HeldRule | undefined): number {

@@ -63,6 +63,8 @@ export class ServiceResolver {
   readonly #startTimer: Timer;
   #settle: { readonly resolve: () => void; readonly reject: (error: ClientError) => void } | undefined;
   #answer: RoutingAnswer | undefined;
+  /** The last answer that needed no kept targets. */
+  #complete: RoutingAnswer | undefined;
   #endpoints: readonly ResolvedEndpoint[] = [];
   #reachable: readonly ResolvedEndpoint[] = [];
   #meter: CallMeter | undefined;
@@ -440,8 +442,9 @@ export class ServiceResolver {
       ({ protocol }, i) => protocol !== gatewayProtocol && (targets[i]?.priority ?? 0) < priorities.standbyCluster,
     );
     if (this.#closed) return;
-    // Keep the previous cache file until the new cluster knows the kept targets, unless its rule is outdated.
-    if (this.#answer !== undefined && (!isKeeping || hasNewRule)) this.#feed.save(this.#answer);
+    // Until the new cluster knows the kept targets, only the rule changes in the cache file.
+    if (!isKeeping) this.#complete = this.#answer;
+    if (this.#complete !== undefined && (!isKeeping || hasNewRule)) this.#feed.save(this.#complete);
     callListener(() => this.#options.onChange?.());
   }
 

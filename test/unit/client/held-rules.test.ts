@@ -60,7 +60,7 @@ interface Response {
 
 const vectors = JSON.parse(readText('test/golden/held-rules.json')) as {
   name: string;
-  steps: { query?: string; cached?: Response; response: Response; holds: CallerMode }[];
+  steps: { query?: string; cached?: Response; restart?: boolean; response: Response; holds: CallerMode }[];
 }[];
 
 function fromVector({ cluster, revision, rule }: Response): RoutingAnswer {
@@ -69,8 +69,11 @@ function fromVector({ cluster, revision, rule }: Response): RoutingAnswer {
 
 it.each(vectors)('$name', ({ steps }) => {
   const feeds = new Map<string, ReturnType<typeof feedOf>>();
-  for (const [i, { cached: file, holds, query = 'a', response }] of steps.entries()) {
-    cached = file && fromVector(file);
+  for (const [i, { cached: file, holds, query = 'a', response, restart }] of steps.entries()) {
+    if (restart) {
+      feeds.clear();
+      parts.rules.clear();
+    } else cached = file && fromVector(file);
     const respond = feeds.get(query) ?? feedOf({ filter: { tags: [query] } });
     feeds.set(query, respond);
     expect(respond(fromVector(response)) ?? 'open', `step ${i}`).toBe(holds);
@@ -95,10 +98,10 @@ it('keeps the held revision with a stronger rule from a member that is behind', 
   cached = answerOf('old', 100, 'report');
   const respond = feedOf();
   expect([respond(answerOf('old', 50, 'enforce')), respond(answerOf('old', 60))]).toEqual(['enforce', 'enforce']);
-  expect(cached).toEqual(answerOf('old', 100, 'enforce'));
+  expect(cached).toEqual({ ...answerOf('old', 50, 'enforce'), ruleRevision: 100 });
 });
 
-it('replaces the cache file while it keeps targets only if the rule changes', () => {
+it('changes only the rule in the cache file while it keeps targets', () => {
   let feed: RoutingFeed | undefined;
   const follows = { add: (added: RoutingFeed) => (feed = added) };
   void new ServiceResolver('web', {}, { ...parts, follows, random: new SeededRandom(1) } as unknown as ResolverParts);
@@ -107,5 +110,5 @@ it('replaces the cache file while it keeps targets only if the rule changes', ()
   feed?.answered(answerOf('new', 1), 0);
   expect(cached?.clusterId).toBe('old');
   feed?.answered(answerOf('new', 2, 'enforce'), 0);
-  expect(cached?.rule?.mode).toBe('enforce');
+  expect(cached).toMatchObject({ clusterId: 'old', targets: [endpoint], rule: { mode: 'enforce' }, ruleRevision: 2 });
 });

@@ -16,7 +16,7 @@ from ._errors import RollcallError, UnavailableError, UnsupportedError, from_sta
 from ._feed import Feed
 from ._members import Members, Retries
 from ._reports import Reporter
-from ._rules import HeldRules
+from ._rules import HeldRules, with_rule_of
 from ._runtime import Runtime, log, wait
 from ._stream import Method, Stream
 
@@ -31,6 +31,7 @@ class _Follow(Feed):
         super().__init__(service, query, config)
         self.path = path
         self.inherited: wire.FollowResponse | None = None
+        self.complete = wire.FollowResponse()  # The last answer that needed no kept targets.
         self.id = 0
         self.accepts_stale = False
         self.unsaved = False
@@ -38,6 +39,11 @@ class _Follow(Feed):
         self.reopen_at = math.inf
         self.error: RollcallError | None = None
         self.settled = asyncio.Event()
+
+    def update(self, answer: wire.FollowResponse) -> None:
+        super().update(answer)
+        if not self.keeps_targets:
+            self.complete = answer
 
 
 class Follower:
@@ -247,10 +253,13 @@ class Follower:
         self._save(follow)
 
     def _save(self, follow: _Follow) -> None:
-        """While targets of a former cluster are kept, so is its cache file, unless that has an outdated rule."""
+        """While targets of a former cluster are kept, only the rule changes in the cache file."""
         if not follow.unsaved or follow.answer is None:
             return
         rule = follow.answer.rule.SerializeToString()
-        if not follow.keeps_targets or rule != follow.saved_rule:
-            follow.unsaved, follow.saved_rule = False, rule
+        if not follow.keeps_targets:
+            follow.unsaved, follow.complete = False, follow.answer
             self._cache.write(follow.path, follow.answer)
+        elif rule != follow.saved_rule:
+            self._cache.write(follow.path, with_rule_of(follow.answer, follow.complete))
+        follow.saved_rule = rule

@@ -17,9 +17,21 @@ def rule_of(answer: wire.FollowResponse | None) -> wire.CallerRule | None:
     return answer.rule if answer is not None and answer.HasField("rule") else None
 
 
+def with_rule_of(source: wire.FollowResponse, answer: wire.FollowResponse) -> wire.FollowResponse:
+    changed = deepcopy(answer)
+    changed.ClearField("rule")
+    changed.MergeFrom(wire.FollowResponse(rule=rule_of(source)))
+    changed.rule_revision = source.rule_revision
+    return changed
+
+
 class _Held(NamedTuple):
     rule: wire.CallerRule
-    header: wire.ResponseHeader  # Of the response or the cache file from which it came.
+    revision: int  # The highest known one of the cluster that the rule names.
+
+    def write_into(self, answer: wire.FollowResponse) -> None:
+        answer.rule.CopyFrom(self.rule)
+        answer.rule_revision = self.revision
 
 
 class HeldRules:
@@ -39,14 +51,14 @@ class HeldRules:
         held, header = self._rules.get(service), answer.header
         if held and held.rule.cluster_id != header.cluster_id:
             if answer.rule.cluster_id != header.cluster_id:
-                answer.rule.CopyFrom(held.rule)
+                held.write_into(answer)
                 return True
-        elif held and header.cluster_id == held.header.cluster_id and header.revision < held.header.revision:
+        elif held and header.revision < held.revision:
             if strength(rule_of(answer)) <= strength(held.rule):
-                answer.rule.CopyFrom(held.rule)
+                held.write_into(answer)
                 return False
             # The revision must not fall, also in the cache, or the member's next answer could weaken the rule.
-            header.revision = held.header.revision
+            answer.rule_revision = held.revision
         if answer.HasField("rule"):
             # From now on it follows this cluster, which may soon get a stronger rule back from a relay.
             answer.rule.cluster_id = header.cluster_id
@@ -57,13 +69,15 @@ class HeldRules:
         """An answer from the cache may be older than the held rule."""
         held = self._rules.get(service)
         if held and strength(held.rule) >= strength(rule_of(answer)):
-            answer.rule.CopyFrom(held.rule)
+            held.write_into(answer)
         else:
             self._hold(service, answer)
 
     def _hold(self, service: tuple[str, str], answer: wire.FollowResponse) -> None:
         if answer.HasField("rule"):
+            if answer.rule.cluster_id == answer.header.cluster_id:
+                answer.rule_revision = max(answer.rule_revision, answer.header.revision)
             # A reference would keep the whole answer in memory.
-            self._rules[service] = _Held(deepcopy(answer.rule), deepcopy(answer.header))
+            self._rules[service] = _Held(deepcopy(answer.rule), answer.rule_revision)
         else:
             self._rules.pop(service, None)

@@ -67,15 +67,10 @@ final class HeldRules {
         service, answer, held != null && held.isAsStrongAs(answer) ? held.rule : ruleOf(answer));
   }
 
-  /** The file has the revision of the held rule, since the next start may find a member behind. */
-  FollowResponse forCache(CallReporter.Service service, FollowResponse answer) {
-    Held held = rules.get(service);
-    if (held == null || !held.isOf(answer.getHeader().getClusterId())) {
-      return answer;
-    }
-    return answer.toBuilder()
-        .setHeader(answer.getHeader().toBuilder().setRevision(held.revision))
-        .build();
+  /** Returns the answer with the rule of the source. */
+  static FollowResponse withRuleOf(FollowResponse source, FollowResponse answer) {
+    var changed = answer.toBuilder().setRuleRevision(source.getRuleRevision());
+    return (source.hasRule() ? changed.setRule(source.getRule()) : changed.clearRule()).build();
   }
 
   /** A null rule drops the held one. */
@@ -90,7 +85,9 @@ final class HeldRules {
     long known = former != null && former.isOf(cluster) ? former.revision : 0;
     var header = answer.getHeader();
     long received = cluster.equals(header.getClusterId()) ? header.getRevision() : 0;
-    rules.put(service, new Held(rule, Math.max(known, received)));
-    return answer.toBuilder().setRule(rule).build();
+    long cached = cluster.equals(answer.getRule().getClusterId()) ? answer.getRuleRevision() : 0;
+    long revision = Math.max(known, Math.max(received, cached));
+    rules.put(service, new Held(rule, revision));
+    return answer.toBuilder().setRule(rule).setRuleRevision(revision).build();
   }
 }

@@ -36,6 +36,9 @@ final class Resolver {
   private volatile RollcallException startFailure;
   private RollcallException interruption;
 
+  /** The last answer that needed no kept targets. */
+  private FollowResponse complete;
+
   private boolean allowStale;
   private boolean rereading;
   private boolean following;
@@ -218,10 +221,10 @@ final class Resolver {
     }
     CallerRule former = rule;
     accept(context.rules().answered(service, withUnheardTargets(next)));
-    // Otherwise the file keeps the former cluster's answer, which knows more.
+    // Until a new cluster knows the kept targets, only the rule changes in the file.
     if (kept.isEmpty() || !Objects.equals(former, rule)) {
-      boolean isEmpty = answer.getTargetsCount() == 0 && rule == null;
-      context.cache().write(request, isEmpty ? null : context.rules().forCache(service, answer));
+      boolean isEmpty = complete.getTargetsCount() == 0 && rule == null;
+      context.cache().write(request, isEmpty ? null : HeldRules.withRuleOf(answer, complete));
       if (isEmpty) {
         context.cache().write(plainRequest(), null);
       }
@@ -281,6 +284,9 @@ final class Resolver {
   private void accept(FollowResponse next) {
     rule = HeldRules.ruleOf(next);
     kept.update(next);
+    if (kept.isEmpty()) {
+      complete = next;
+    }
     publish(next);
     CompletableFuture<Void> waiting = ready;
     ready = CompletableFuture.completedFuture(null);

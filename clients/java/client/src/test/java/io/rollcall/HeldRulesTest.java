@@ -30,7 +30,7 @@ class HeldRulesTest {
     }
   }
 
-  record Step(Response cached, Response response, String holds) {}
+  record Step(Response cached, boolean restart, Response response, String holds) {}
 
   record Vector(String name, List<Step> steps) {}
 
@@ -43,11 +43,17 @@ class HeldRulesTest {
   void followsTheSharedVectors(Vector vector) {
     var rules = new HeldRules();
     var service = new CallReporter.Service("default", "web");
+    FollowResponse saved = null;
     for (Step step : vector.steps) {
+      if (step.restart) {
+        rules = new HeldRules();
+        rules.recalled(service, saved);
+      }
       if (step.cached != null) {
         rules.recalled(service, step.cached.answer());
       }
-      var held = HeldRules.ruleOf(rules.answered(service, step.response.answer()));
+      saved = rules.answered(service, step.response.answer());
+      var held = HeldRules.ruleOf(saved);
       assertEquals(
           MODES.get(step.holds), HeldRules.modeOf(held).getNumber(), vector.name + ": " + step);
     }

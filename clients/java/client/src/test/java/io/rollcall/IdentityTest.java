@@ -184,6 +184,20 @@ class IdentityTest extends IdentityFixture {
   }
 
   @Test
+  void leavesTheKeptTargetsInTheCacheAfterANewRule() {
+    restart(builder.cacheDirectory(directory.resolve("cache")));
+    client.pickAsync(WEB);
+    answer("web", null, target(1));
+    cluster = "restored";
+    answer("web", ENFORCE, target(2));
+    restart(builder);
+    var pick = client.pickAsync(WEB);
+    clock.advance(3_000);
+    assertEquals(1, result(pick).destination().port());
+    assertTrue(result(pick).tls().isPresent());
+  }
+
+  @Test
   void cachesTheRuleOfAServiceWithoutInstances() {
     restart(builder.cacheDirectory(directory.resolve("cache")));
     client.pickAsync(WEB);
