@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from unittest.mock import Mock, patch
 
 import pytest
 import requests
@@ -15,6 +16,7 @@ from scripted import TIMEOUT, Cluster, batch, target, until, written
 
 from rollcall_client import (
     Client,
+    _serving,
 )
 from rollcall_client import _limits as limits
 from rollcall_client import _wire as wire
@@ -245,3 +247,11 @@ def test_the_search_for_listeners_leaves_them_blocking(backend: Backend, request
     socket.setdefaulttimeout(TIMEOUT)
     assert Address("127.0.0.1", backend.server_port) in (own_listeners() or ())
     assert os.get_blocking(backend.fileno())
+
+
+@pytest.mark.parametrize("former", [signal.SIG_DFL, None])
+def test_a_native_handler_of_sigurg_stays(former: object) -> None:
+    """`getsignal` returns None for a handler that a host program set before it started Python."""
+    with patch("signal.getsignal", return_value=former), patch("signal.signal") as replace:
+        _serving._delay_signals(Mock())
+    assert (signal.SIGURG in [call.args[0] for call in replace.call_args_list]) == (former is not None)

@@ -68,7 +68,7 @@ def _delay_signals(keeper: Keeper) -> None:
     for number in _SIGNALS:
         if signal.getsignal(number) not in (None, signal.SIG_IGN):
             signal.signal(number, _Delay(number, keeper))
-    if hasattr(signal, "SIGURG"):
+    if _can_use_sigurg():
         former = signal.getsignal(signal.SIGURG)
 
         def delay_again(urgent: int, frame: FrameType | None) -> None:
@@ -82,11 +82,16 @@ def _delay_signals(keeper: Keeper) -> None:
     keeper.engine.soon(lambda: keeper.engine.spawn(_outlast_server_start(keeper)))
 
 
+def _can_use_sigurg() -> bool:
+    """None stands for a handler of native code, such as a Go runtime, which Python could not call in turn."""
+    return hasattr(signal, "SIGURG") and signal.getsignal(signal.SIGURG) is not None
+
+
 async def _outlast_server_start(keeper: Keeper) -> None:
     """A server that loads the application first, like uvicorn, replaces its handlers."""
     await keeper.listening.wait()
     for _ in range(2):  # A server may set its handlers just after it listens.
-        if hasattr(signal, "SIGURG") and any(_is_replaced(number, keeper) for number in _SIGNALS):
+        if _can_use_sigurg() and any(_is_replaced(number, keeper) for number in _SIGNALS):
             # Only the main thread can set handlers. This signal reaches it, and is ignored by default.
             os.kill(os.getpid(), signal.SIGURG)
         if await wait(keeper.stopping, limits.HANDLER_CHECK):
