@@ -69,7 +69,7 @@ export class Gateway {
 
   constructor(options: GatewayOptions) {
     this.#options = options;
-    this.#client = clientOf(options.config, (message) => options.onWarning?.(message, undefined));
+    this.#client = clientOf(options.config, (message) => options.onWarning?.(message, undefined), options.clock);
   }
 
   /** Call it before `start`. Resolves once the gateway has its own certificate or is denied one, or on the signal. */

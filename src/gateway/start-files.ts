@@ -1,5 +1,6 @@
 // What a gateway reads when it starts. `rollcall check` reads the same, so that both report the same mistakes.
 import type { FileRegistry } from '@bufbuild/protobuf';
+import type { Clock } from '../base/clock.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { environmentValue } from '../base/system-environment.ts';
 import { FileError } from '../base/text/file-text.ts';
@@ -15,7 +16,7 @@ import { openRemoteGateways } from './remote-gateways.ts';
 export type FileKey = 'callers' | 'registry' | 'remotes' | 'services' | 'tls';
 
 /** Connects only when it is used. @throws ClientError if a credential cannot be used. */
-export function clientOf(config: GatewayConfig, onWarning: (message: string) => void): RollcallClient {
+export function clientOf(config: GatewayConfig, onWarning: (message: string) => void, clock?: Clock): RollcallClient {
   const { ca, cacheDirectory, certificate, key, preferredServers, servers, tokenFile } = config.registry;
   const tls = { ca, certificate, key };
   const identity = identityPathsOf(config);
@@ -29,6 +30,7 @@ export function clientOf(config: GatewayConfig, onWarning: (message: string) => 
     identityRoots: identity.roots,
     cacheDirectory: cacheDirectory || environmentValue('ROLLCALL_CACHE'),
     onWarning,
+    clock,
     ...(ca === '' && certificate === '' ? {} : { tls }),
     ...(tokenFile === '' ? {} : { tokenFile }),
   });

@@ -6,10 +6,12 @@ import { connect, constants, createServer as createHttp2Server } from 'node:http
 import type { Server, Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
+import type { Clock } from '../../../src/base/clock.ts';
 import { register } from '../../../src/client/grpc.ts';
 import type { Outcome } from '../../../src/client/index.ts';
 import { errorReasons, reasonCounts, rejectionReasons } from '../../../src/domain/call-reasons.ts';
 import { bucketOf } from '../../../src/domain/latency.ts';
+import { VirtualClock } from '../../kit/cluster/virtual-clock.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
@@ -117,10 +119,10 @@ const retryPolicy = {
 };
 
 /** `call` ignores its result. `close` sends the last report. */
-async function callerOf(via: string, protocol: Protocol, member: RuleMember, timeoutMs = 60_000) {
+async function callerOf(via: string, protocol: Protocol, member: RuleMember, timeoutMs = 60_000, clock?: Clock) {
   const { paths } = new IdentityDirectory().write(own, root);
   const settings = { anonymous: true, services: { web: { timeoutMs } }, identity: paths };
-  const gateway = via === 'gateway' ? await startGateway(member.address, settings) : undefined;
+  const gateway = via === 'gateway' ? await startGateway(member.address, settings, clock) : undefined;
   const identity = { identity: paths.certificate, identityRoots: paths.roots };
   const client = gateway ? undefined : newClient({ servers: member.address, ...identity });
   if (client) register(grpc, client, via === 'library with a policy' ? { policy: 'random' } : {});
@@ -230,10 +232,12 @@ function grpcRequest(port: number | undefined, path: string, headers = {}) {
 
 it('the gateway reports the pause of a cancelled gRPC stream', async () => {
   const member = await RuleMember.start({ protocol: 'grpc', ports: [await listen(backend('grpc'))] });
-  const { close, port } = await callerOf('gateway', 'grpc', member);
+  const clock = new VirtualClock();
+  cleanUp(() => clock.stop());
+  const { close, port } = await callerOf('gateway', 'grpc', member, undefined, clock);
   const stream = grpcRequest(port, 'event-stream-cancelled');
   await once(stream.resume(), 'data');
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await clock.advance(100);
   stream.close(constants.NGHTTP2_CANCEL);
   await close();
   expect(await reported(member, 1)).toEqual(countsOf(''));

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../../src/base/clock.ts';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
 import { SystemRandom } from '../../../../src/base/system-random.ts';
 import { gatewayConfigOf } from '../../../../src/gateway/config.ts';
@@ -6,7 +7,7 @@ import type { CallReport } from '../../../../src/gateway/telemetry/call-record.t
 import { cleanUp } from '../../fixtures/cleanup.ts';
 
 /** A gateway as its configuration describes it. It stops after its test or file. */
-export async function startGateway(server: string, settings: object) {
+export async function startGateway(server: string, settings: object, clock: Clock = new SystemClock()) {
   const whole = { listen: '127.0.0.1:0', registry: { servers: [server] }, ...settings };
   const reports: CallReport[] = [];
   const fail = (error: unknown): never => {
@@ -14,7 +15,7 @@ export async function startGateway(server: string, settings: object) {
   };
   const gateway = new Gateway({
     config: gatewayConfigOf(JSON.stringify(whole), 'gateway.yaml', '/', {}),
-    clock: new SystemClock(),
+    clock,
     random: new SystemRandom(),
     onCall: (report) => reports.push(report),
     onFault: fail,
