@@ -26,7 +26,7 @@ import { checkWatchOptions } from './watch/watch-checks.ts';
 import { fromActivity } from './admin/member-activity.ts';
 import { restoreInstances } from './calls/restore.ts';
 import { readHistory } from './calls/history.ts';
-import { KeptResolvers } from './resolve/kept-resolvers.ts';
+import { httpResolversOf, KeptResolvers } from './resolve/kept-resolvers.ts';
 import { grantLease, revokeLease } from './leases/lease-grants.ts';
 import type { LeaseKeeper } from './leases/lease-keeper.ts';
 import { LeaseKeepers } from './leases/lease-keepers.ts';
@@ -145,12 +145,7 @@ export class RollcallClient {
     this.#calls = new UnaryCalls({ pool, clock, random, callTimeoutMs, attemptTimeoutMs, failFast, onRetry });
     const backups = (this.#backups = new Backups({ pool, clock, random, callTimeoutMs, failFast, onRetry }));
     this.cluster = new ClusterOrders(this.#send, (reading) => backups.read(reading));
-    const open = (name: string): ServiceResolver => {
-      const slash = name.indexOf('/');
-      const namespace = slash === -1 ? undefined : name.slice(0, slash);
-      return this.resolver(name.slice(slash + 1), { namespace, prefer: ['http', 'https'] });
-    };
-    this.#fetched = new KeptResolvers(open, clock, callTimeoutMs);
+    this.#fetched = new KeptResolvers(httpResolversOf(this), clock, callTimeoutMs);
     const cache = directory ? new CacheFiles({ directory, servers: given, warn: defaults.warn, ...shared }) : undefined;
     const follows = new FollowStream({ pool, ...shared });
     const feeds = { follows, watchSet: this.watchSet.bind(this), cache, rules: new Map() };
@@ -403,6 +398,11 @@ export class RollcallClient {
    */
   resolver(service: string, options: ResolverOptions = {}): ServiceResolver {
     return new ServiceResolver(service, this.#defaults.instance(options), this.#resolving);
+  }
+
+  /** @internal Reports a problem that only affects mutual TLS. Undefined if the client has no identity. */
+  get identityWarner(): ((message: string) => void) | undefined {
+    return this.#resolving.identity && this.#defaults.warn;
   }
 
   /**

@@ -10,6 +10,7 @@ import { FollowedServices } from './grpc-js/followed-services.ts';
 import { checkGrpc, type Grpc, type GrpcModule } from './grpc-js/grpc-module.ts';
 import { GuardConfig, GuardedBalancer, guardName } from './grpc-js/guarded-balancer.ts';
 import type { RegisterOptions } from './grpc-js/register-options.ts';
+import { warnOfUnknownFields } from './grpc-js/secure-subchannel.ts';
 
 export type { GrpcModule } from './grpc-js/grpc-module.ts';
 export type { RegisterOptions } from './grpc-js/register-options.ts';
@@ -34,6 +35,8 @@ export function register(grpc: GrpcModule, client: RollcallClient, options: Regi
   const hasChooser = [keyFrom, policy, slowStartMs, zone].some((given) => given !== undefined);
   const services = new FollowedServices(client, options, new SystemClock());
   registerBalancers(module);
+  const warn = client.identityWarner;
+  if (warn !== undefined) warnOfUnknownFields(module, warn);
   module.experimental.registerResolver(
     'rollcall',
     class extends ChannelResolver {

@@ -13,6 +13,7 @@ from contextlib import ExitStack
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 from urllib.parse import quote
 
 import aiohttp
@@ -179,6 +180,21 @@ def test_an_unknown_aiohttp_fails_only_with_mutual_tls(
         assert relay.connections == 0
         rules.set(OPEN, relay.server_port)
         assert relay.caller(send("GET", "http://web/")) == "plaintext"
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "feature"),
+    [(aiohttp.ClientRequest, "ssl", "use mutual TLS"), (aiohttp.ClientResponse, "headers", "keep a redirect")],
+)
+def test_an_unknown_aiohttp_causes_a_warning_at_the_setup(
+    client: Client, caplog: pytest.LogCaptureFixture, kind: type, name: str, feature: str
+) -> None:
+    client.middleware()
+    assert not caplog.messages
+    with patch.object(kind, name, property(lambda each: each._renamed)):
+        client.middleware()
+    [message] = caplog.messages
+    assert message.startswith(f"aiohttp: cannot {feature}")
 
 
 def test_an_unknown_aiohttp_follows_no_redirect_in_plaintext(

@@ -15,25 +15,65 @@ interface Fields {
 }
 
 const secured = new WeakSet<object>();
+/** Gives each check a balancer of its own, since it runs after `register` has returned. */
+let checks = 0;
+
+const unknownFields =
+  'this @grpc/grpc-js has other private fields than Rollcall expects; ' +
+  'install a version from 1.10 to 1.14, or connect with `pick()`';
 
 /**
- * Why {@link secureSubchannel} cannot work with this grpc-js; '': it can. Inspects a subchannel that never connects.
+ * Why {@link secureSubchannel} cannot work with this grpc-js; '': it can.
  * @internal
  */
 export function problemOfMutualTls(grpc: Grpc, helper: experimental.ChannelControlHelper): string {
+  return hasKnownFields(grpc, helper) ? '' : `the service needs mutual TLS, but ${unknownFields}`;
+}
+
+/**
+ * Makes the check of {@link problemOfMutualTls} before the program has a channel. Only a balancer can create a
+ * subchannel, so this opens a channel whose balancer does nothing else.
+ * @internal
+ */
+export function warnOfUnknownFields(grpc: Grpc, warn: (message: string) => void): void {
+  const name = `rollcall_check_${++checks}`;
+  const ignore = (): boolean => true;
+  class Check implements experimental.LoadBalancer {
+    constructor(helper: experimental.ChannelControlHelper) {
+      queueMicrotask(() => channel.close());
+      if (!hasKnownFields(grpc, helper)) warn(`gRPC calls with mutual TLS will fail unsent, since ${unknownFields}`);
+    }
+
+    readonly updateAddressList = ignore;
+    readonly exitIdle = ignore;
+    readonly resetBackoff = ignore;
+    readonly destroy = ignore;
+    readonly getTypeName = (): string => name;
+  }
+  class Config implements experimental.TypedLoadBalancingConfig {
+    static readonly createFromJson = (): Config => new Config();
+    readonly getLoadBalancerName = (): string => name;
+    readonly toJsonObject = (): object => ({ [name]: {} });
+  }
+  grpc.experimental.registerLoadBalancerType(name, Check, Config);
+  const channel = new grpc.Channel('ipv4:127.0.0.1:1', grpc.credentials.createInsecure(), {
+    'grpc.enable_channelz': 0,
+    'grpc.enable_http_proxy': 0,
+    'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ [name]: {} }] }),
+  });
+  channel.getConnectivityState(true);
+}
+
+/** Inspects a subchannel that never connects. */
+function hasKnownFields(grpc: Grpc, helper: experimental.ChannelControlHelper): boolean {
   const subchannel = helper.createSubchannel({ host: '127.0.0.1', port: 0 }, { 'grpc.enable_channelz': 0 });
   subchannel.ref();
   const { channelTarget, credentials, secureConnector } = subchannel.getRealSubchannel() as unknown as Partial<Fields>;
   subchannel.unref();
   const sample = grpc.credentials.createFromSecureContext(createSecureContext({ ca: [] }));
-  const isAsAssumed =
-    secureConnector === undefined
-      ? credentials !== undefined && 'connectionOptions' in sample
-      : channelTarget !== undefined && '_createSecureConnector' in sample;
-  return isAsAssumed
-    ? ''
-    : 'the service needs mutual TLS, but this @grpc/grpc-js has other private fields than Rollcall expects; ' +
-        'install a version from 1.10 to 1.14, or connect with `pick()`';
+  return secureConnector === undefined
+    ? credentials !== undefined && 'connectionOptions' in sample
+    : channelTarget !== undefined && '_createSecureConnector' in sample;
 }
 
 /**

@@ -2,10 +2,23 @@ import type { Clock } from '../../base/clock.ts';
 import { ClientError } from '../client-error.ts';
 import { methods } from '../connection/methods.ts';
 import { clientLimits } from '../limits.ts';
-import type { FetchOptions } from './resolver-types.ts';
+import type { FetchOptions, ResolverOptions } from './resolver-types.ts';
 import type { ServiceResolver } from './service-resolver.ts';
 
 type Waiter = (failure: unknown) => void;
+
+interface ResolverSource {
+  resolver(service: string, options: ResolverOptions): ServiceResolver;
+}
+
+/** Opens the resolvers of `client.fetch`, by "service" or "namespace/service". */
+export function httpResolversOf(client: ResolverSource): (name: string) => ServiceResolver {
+  return (name) => {
+    const slash = name.indexOf('/');
+    const namespace = slash === -1 ? undefined : name.slice(0, slash);
+    return client.resolver(name.slice(slash + 1), { namespace, prefer: ['http', 'https'] });
+  };
+}
 
 /** An LRU cache of resolvers, keyed by service name or gateway query. */
 export class KeptResolvers {

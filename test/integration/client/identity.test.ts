@@ -165,6 +165,18 @@ it('fails only the calls with mutual TLS if grpc-js has other private fields', a
   await expect.poll(() => channel.hello()).toBe('hello');
 });
 
+it('warns at the registration if grpc-js has other private fields, and the client has an identity', async () => {
+  const { identity, member } = await scene('grpc');
+  const unknown = { ...grpc, credentials: { ...grpc.credentials, createFromSecureContext: () => ({}) } };
+  const warnings: string[] = [];
+  const clientOf = (name: string, options: object) =>
+    newClient({ servers: member.address, clock, onWarning: (text) => warnings.push(`${name}: ${text}`), ...options });
+  register(grpc, clientOf('known', identity));
+  register(unknown, clientOf('anonymous', {}));
+  register(unknown, clientOf('unknown', identity));
+  await expect.poll(() => warnings).toEqual([expect.stringMatching(/^unknown: .* fail unsent.* 1\.10 to 1\.14/)]);
+});
+
 it('connects to a pick with the public credentials of grpc-js', async () => {
   const { caller, relay } = await scene('grpc');
   const { client } = caller();

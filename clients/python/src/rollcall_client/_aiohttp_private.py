@@ -5,31 +5,56 @@ from typing import Any
 
 import aiohttp
 from aiohttp import client_reqrep
-from multidict import CIMultiDictProxy
+from multidict import CIMultiDict, CIMultiDictProxy
 
 from ._errors import RollcallError, invalid
+from ._runtime import log
 
 if "server_hostname" not in getattr(getattr(client_reqrep, "ConnectionKey", None), "_fields", ()):
     raise ImportError(f"aiohttp {aiohttp.__version__} shares connections between TLS names; install 3.14.1 or later")
 
 
+_TLS, _REDIRECT = "use mutual TLS", "keep a redirect within its service"
+
+
+def warn_of_unknown_fields() -> None:
+    """Tries each change on a blank object, since real ones need an event loop. Other calls work without them."""
+    if not _sets_tls(object.__new__(aiohttp.ClientRequest), object()):
+        log.warning("%s", _unknown(_TLS))
+    response = object.__new__(aiohttp.ClientResponse)
+    with suppress(AttributeError):
+        response._cache, response._headers = {}, CIMultiDictProxy(CIMultiDict())
+    if not _sets_location(response, "/"):
+        log.warning("%s", _unknown(_REDIRECT))
+
+
 def set_tls(request: aiohttp.ClientRequest, tls: Any) -> None:
     """The pool keeps the connections of each context apart."""
-    with suppress(AttributeError):
-        request._ssl = tls
-    if request.ssl is not tls:
-        raise _unknown("use mutual TLS")
+    if not _sets_tls(request, tls):
+        raise _unknown(_TLS)
 
 
 def set_location(response: aiohttp.ClientResponse, location: str) -> None:
     """With the former location, aiohttp could follow the redirect in plaintext."""
-    headers = response.headers.copy()
-    headers["Location"] = location
-    with suppress(AttributeError):
-        response._headers = response._cache["headers"] = CIMultiDictProxy(headers)
-    if response.headers["Location"] != location:
+    if not _sets_location(response, location):
         response.close()
-        raise _unknown("keep a redirect within its service")
+        raise _unknown(_REDIRECT)
+
+
+def _sets_tls(request: aiohttp.ClientRequest, tls: Any) -> bool:
+    with suppress(AttributeError):
+        request._ssl = tls
+        return request.ssl is tls
+    return False
+
+
+def _sets_location(response: aiohttp.ClientResponse, location: str) -> bool:
+    with suppress(AttributeError):
+        headers = response.headers.copy()
+        headers["Location"] = location
+        response._headers = response._cache["headers"] = CIMultiDictProxy(headers)
+        return response.headers.get("Location") == location
+    return False
 
 
 def _unknown(feature: str) -> RollcallError:

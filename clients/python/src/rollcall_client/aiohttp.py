@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import aiohttp
 from yarl import URL
 
-from ._aiohttp_private import set_location, set_tls
+from ._aiohttp_private import set_location, set_tls, warn_of_unknown_fields
 from ._errors import RollcallError, invalid
 from ._http import Call, Services, redirected
 from ._reasons import is_cancellation
@@ -26,6 +26,7 @@ class Middleware:
     """Sends requests for `http://SERVICE/` to an instance, without a proxy, and all others to their own host."""
 
     def __init__(self, services: Services) -> None:
+        warn_of_unknown_fields()
         self._services = services
 
     async def __call__(
