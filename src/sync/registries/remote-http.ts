@@ -12,7 +12,7 @@ import { SyncError } from '../connector.ts';
 import type { ServiceNames } from '../names.ts';
 import { configuredConnection, type Connection } from './connection.ts';
 import { KubernetesConnection } from './kubernetes/kubernetes-connection.ts';
-import { proxyFor } from './proxy.ts';
+import { proxyFor } from '../../daemon/config/proxy.ts';
 import { Throttle } from './throttle.ts';
 
 /** Another registry, for the modules that read and write it. */

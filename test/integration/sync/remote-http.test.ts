@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import * as z from 'zod';
-import { proxyFor } from '../../../src/sync/registries/proxy.ts';
+import { proxyFor } from '../../../src/daemon/config/proxy.ts';
 import { RemoteHttp, remoteHttpLimits } from '../../../src/sync/registries/remote-http.ts';
 import { Throttle, throttleTimes } from '../../../src/sync/registries/throttle.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';

@@ -1,7 +1,7 @@
 // Chooses a proxy by the rules of Go, like the clients of Consul, Kubernetes and etcd. undici's own rules would send
 // loopback requests to the proxy, and lack the address ranges that clusters put into NO_PROXY.
 import { BlockList, isIP } from 'node:net';
-import type { Environment } from '../../daemon/config/data-directory.ts';
+import type { Environment } from './data-directory.ts';
 
 const loopback = ['localhost', '127.0.0.0/8', '::1'];
 
