@@ -94,12 +94,12 @@ function unitOf({ name }: Property): string {
   return name.replace(/\[\d+\].*/s, '');
 }
 
-/** The key of the list that these properties are. A map may have numbers in brackets too, but needs no `[0]`. */
+/** The key of the list that these properties are. A map may have numbers in brackets too, but a list has all from 0. */
 function listOf(unit: readonly Property[]): string | undefined {
-  return unit.flatMap(({ isEmptyList, key }) => {
-    const [, before, index] = /^(.*?)\[(\d+)\]/s.exec(key) ?? [];
-    return (index === undefined ? isEmptyList && key : index === '0' && before) || [];
-  })[0];
+  const items = unit.flatMap(({ key }) => [...key.matchAll(/^(.*?)\[(\d+)\]/gs)]);
+  const indexes = new Set(items.map(([, , index]) => Number(index)));
+  if (indexes.size === 0) return unit.find(({ isEmptyList }) => isEmptyList)?.key;
+  return [...indexes].every((index) => index < indexes.size) ? items[0]?.[1] : undefined;
 }
 
 function unitsOf(properties: readonly Property[]): Map<string, Property[]> {

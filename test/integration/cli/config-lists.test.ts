@@ -35,11 +35,11 @@ it('empties a list, but keeps its secrets and the other entries of a map', async
   const { config } = cluster.client();
   for (const key of ['dbs[0]/url', 'pages[500]']) await config.put(`app/${key}`, 'x');
   await config.put('app/dbs[0]/password', 'x', { secret: true });
-  const file = new Scratch().write('app.yml', 'dbs: []\npages: { "[404]": a }');
+  const file = new Scratch().write('app.yml', 'dbs: []\npages: { "[0]": z, "[404]": a }');
   const keysAfter = async (options: string): Promise<string[]> => {
     await cluster.must(`config import ${file} --format spring --prefix app/${options}`);
     return (await config.list({ prefix: 'app/' })).entries.map(({ key }) => key.slice(4));
   };
-  expect(await keysAfter('')).toEqual(['dbs', 'dbs[0]/password', 'pages[404]', 'pages[500]']);
-  expect(await keysAfter(' --secret')).toEqual(['dbs', 'pages[404]', 'pages[500]']);
+  expect(await keysAfter('')).toEqual(['dbs', 'dbs[0]/password', 'pages[0]', 'pages[404]', 'pages[500]']);
+  expect(await keysAfter(' --secret')).toEqual(['dbs', 'pages[0]', 'pages[404]', 'pages[500]']);
 });
