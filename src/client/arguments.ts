@@ -434,7 +434,7 @@ export const checkArguments = {
   createToken: objectOf({ name: text, ttlMs: whole, renew: flag, token: secret, signal }, 'name'),
   tokenId: objectOf({ id: text }, 'id'),
   enforcement: oneOf('off', 'trial', 'on'),
-  history: objectOf({ ...reading, service: text, id: text, limit: whole, beforeRevision: whole }),
+  history: objectOf({ ...reading, service: text, id: text, limit: whole, beforeRevision: whole, timeline: flag }),
   restoreInstances: objectOf(
     {
       removals: listOf(objectOf({ key: objectOf(key, 'service', 'id'), revision: whole }, 'key', 'revision')),

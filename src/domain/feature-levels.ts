@@ -128,6 +128,8 @@ export const featureLevels = {
   'guard-baseline': 11,
   /** A gradual release of a secret key is secret, unless its writer says otherwise. */
   'secret-releases': 11,
+  /** Every member marks the problems that a silence covers. */
+  silences: 11,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

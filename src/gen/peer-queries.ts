@@ -429,7 +429,7 @@ export function writeMemberFacts(writer: WireWriter, message: MemberFacts): void
   writer.uint(8, Math.ceil(message.wallMs));
 }
 
-export function readMemberFacts(reader: WireReader, max: Readonly<Record<'findings' | 'settings' | 'uses', number>>): MemberFacts {
+export function readMemberFacts(reader: WireReader, max: Readonly<Record<'findings' | 'settings' | 'uses' | 'changes', number>>): MemberFacts {
   let $vitals: MemberFacts['vitals'];
   const $findings: MemberFacts['findings'][number][] = [];
   const $settings: MemberFacts['settings'][number][] = [];
@@ -441,7 +441,7 @@ export function readMemberFacts(reader: WireReader, max: Readonly<Record<'findin
   while (reader.next()) {
     switch (reader.field) {
       case 1: $vitals = readMemberVitals(reader.message()); break;
-      case 2: if ($findings.push(readFinding(reader.message())) > max.findings) throw new WireError('too many findings', reader.offset); break;
+      case 2: if ($findings.push(readFinding(reader.message(), max)) > max.findings) throw new WireError('too many findings', reader.offset); break;
       case 3: if ($settings.push(readSharedSetting(reader.message())) > max.settings) throw new WireError('too many settings', reader.offset); break;
       case 4: if ($uses.push(readCredentialUse(reader.message())) > max.uses) throw new WireError('too many uses', reader.offset); break;
       case 5: $applied = reader.uint(); break;
@@ -536,7 +536,7 @@ export function writeFindingList(writer: WireWriter, message: FindingList): void
   for (const item of message.usuals) { writeUsualFigures(writer.beginMessage(9), item); writer.endMessage(); }
 }
 
-export function readFindingList(reader: WireReader, max: Readonly<Record<'findings' | 'gaps' | 'truncatedNamespaces' | 'members' | 'trend' | 'uses' | 'usuals' | 'counts', number>>): FindingList {
+export function readFindingList(reader: WireReader, max: Readonly<Record<'findings' | 'gaps' | 'truncatedNamespaces' | 'members' | 'trend' | 'uses' | 'usuals' | 'changes' | 'counts', number>>): FindingList {
   const $findings: FindingList['findings'][number][] = [];
   const $gaps: FindingList['gaps'][number][] = [];
   const $truncatedNamespaces: FindingList['truncatedNamespaces'][number][] = [];
@@ -548,7 +548,7 @@ export function readFindingList(reader: WireReader, max: Readonly<Record<'findin
   const $usuals: FindingList['usuals'][number][] = [];
   while (reader.next()) {
     switch (reader.field) {
-      case 1: if ($findings.push(readFinding(reader.message())) > max.findings) throw new WireError('too many findings', reader.offset); break;
+      case 1: if ($findings.push(readFinding(reader.message(), max)) > max.findings) throw new WireError('too many findings', reader.offset); break;
       case 2: if ($gaps.push(reader.string()) > max.gaps) throw new WireError('too many gaps', reader.offset); break;
       case 3: if ($truncatedNamespaces.push(reader.string()) > max.truncatedNamespaces) throw new WireError('too many truncatedNamespaces', reader.offset); break;
       case 4: if ($members.push(readMemberVitals(reader.message())) > max.members) throw new WireError('too many members', reader.offset); break;
@@ -612,8 +612,7 @@ export interface Finding {
   readonly cause: string;
   readonly caller: string;
   readonly filter: string;
-  readonly setting: string;
-  readonly beganMs: number;
+  readonly changes: readonly RecentChange[];
 }
 
 export function writeFinding(writer: WireWriter, message: Finding): void {
@@ -642,11 +641,10 @@ export function writeFinding(writer: WireWriter, message: Finding): void {
   writer.string(24, message.cause);
   writer.string(25, message.caller);
   writer.string(26, message.filter);
-  writer.string(27, message.setting);
-  writer.uint(28, Math.ceil(message.beganMs));
+  for (const item of message.changes) { writeRecentChange(writer.beginMessage(27), item); writer.endMessage(); }
 }
 
-export function readFinding(reader: WireReader): Finding {
+export function readFinding(reader: WireReader, max: Readonly<Record<'changes', number>>): Finding {
   let $kind: Finding['kind'] = '';
   let $severity: number = 0;
   let $member: Finding['member'] = '';
@@ -672,8 +670,7 @@ export function readFinding(reader: WireReader): Finding {
   let $cause: Finding['cause'] = '';
   let $caller: Finding['caller'] = '';
   let $filter: Finding['filter'] = '';
-  let $setting: Finding['setting'] = '';
-  let $beganMs: Finding['beganMs'] = 0;
+  const $changes: Finding['changes'][number][] = [];
   while (reader.next()) {
     switch (reader.field) {
       case 1: $kind = reader.string(); break;
@@ -701,12 +698,38 @@ export function readFinding(reader: WireReader): Finding {
       case 24: $cause = reader.string(); break;
       case 25: $caller = reader.string(); break;
       case 26: $filter = reader.string(); break;
-      case 27: $setting = reader.string(); break;
-      case 28: $beganMs = reader.uint(); break;
+      case 27: if ($changes.push(readRecentChange(reader.message())) > max.changes) throw new WireError('too many changes', reader.offset); break;
       default: reader.skip();
     }
   }
-  return { kind: $kind, severity: nameOfProblemSeverity($severity), member: $member, target: $target, instance: $instance, version: $version, host: $host, zone: $zone, name: $name, title: $title, evidence: $evidence, reporter: $reporter, suspectsHost: $suspectsHost, suspectsZone: $suspectsZone, suspectsVersion: $suspectsVersion, lost: $lost, sinceMs: $sinceMs, endedMs: $endedMs, recurrences: $recurrences, lastStartMs: $lastStartMs, dependency: $dependency, fullEvidence: $fullEvidence, cause: $cause, caller: $caller, filter: $filter, setting: $setting, beganMs: $beganMs };
+  return { kind: $kind, severity: nameOfProblemSeverity($severity), member: $member, target: $target, instance: $instance, version: $version, host: $host, zone: $zone, name: $name, title: $title, evidence: $evidence, reporter: $reporter, suspectsHost: $suspectsHost, suspectsZone: $suspectsZone, suspectsVersion: $suspectsVersion, lost: $lost, sinceMs: $sinceMs, endedMs: $endedMs, recurrences: $recurrences, lastStartMs: $lastStartMs, dependency: $dependency, fullEvidence: $fullEvidence, cause: $cause, caller: $caller, filter: $filter, changes: $changes };
+}
+
+export interface RecentChange {
+  readonly timeMs: number;
+  readonly text: string;
+  readonly setting: string;
+}
+
+export function writeRecentChange(writer: WireWriter, message: RecentChange): void {
+  writer.uint(1, Math.ceil(message.timeMs));
+  writer.string(2, message.text);
+  writer.string(3, message.setting);
+}
+
+export function readRecentChange(reader: WireReader): RecentChange {
+  let $timeMs: RecentChange['timeMs'] = 0;
+  let $text: RecentChange['text'] = '';
+  let $setting: RecentChange['setting'] = '';
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $timeMs = reader.uint(); break;
+      case 2: $text = reader.string(); break;
+      case 3: $setting = reader.string(); break;
+      default: reader.skip();
+    }
+  }
+  return { timeMs: $timeMs, text: $text, setting: $setting };
 }
 
 export interface GuardedCallsRequest {

@@ -406,7 +406,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const ListChangesRequest = {
     name: 'ListChangesRequest',
-    blank: () => ({ namespace: '', service: '', id: '', consistency: 0, min_revision: 0, page_size: 0, before_revision: 0 }),
+    blank: () => ({ namespace: '', service: '', id: '', consistency: 0, min_revision: 0, page_size: 0, before_revision: 0, timeline: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -415,6 +415,7 @@ export function requestTables(max: CountsMax) {
       min_revision: { number: 5, type: 'uint64' },
       page_size: { number: 6, type: 'uint32' },
       before_revision: { number: 7, type: 'uint64' },
+      timeline: { number: 8, type: 'bool' },
     },
   } as const;
   const InstanceRemoval = {

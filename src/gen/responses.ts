@@ -185,6 +185,7 @@ export interface ListChangesResponse {
   readonly nextBeforeRevision: number;
   readonly compactedRevision: number;
   readonly oldestTimeMs: number;
+  readonly serviceChanges: readonly ServiceChange[];
 }
 
 export function writeListChangesResponse(writer: WireWriter, message: ListChangesResponse): void {
@@ -193,6 +194,7 @@ export function writeListChangesResponse(writer: WireWriter, message: ListChange
   writer.uint(3, message.nextBeforeRevision);
   writer.uint(4, message.compactedRevision);
   writer.uint(5, Math.ceil(message.oldestTimeMs));
+  for (const item of message.serviceChanges) { writeServiceChange(writer.beginMessage(6), item); writer.endMessage(); }
 }
 
 export interface RestoreInstancesResponse {
@@ -1185,6 +1187,7 @@ export interface Change {
   readonly identity: string;
   readonly origin: string;
   readonly removedInstance: Uint8Array | undefined;
+  readonly aspect: string;
 }
 
 export function writeChange(writer: WireWriter, message: Change): void {
@@ -1199,6 +1202,35 @@ export function writeChange(writer: WireWriter, message: Change): void {
   writer.string(9, message.identity);
   writer.string(10, message.origin);
   if (message.removedInstance !== undefined) writer.bytesPresent(11, message.removedInstance);
+  writer.string(12, message.aspect);
+}
+
+export interface ServiceChange {
+  readonly revision: number;
+  readonly namespace: string;
+  readonly service: string;
+  readonly kind: string;
+  readonly key: string;
+  readonly removed: boolean;
+  readonly detail: string;
+  readonly reason: string;
+  readonly timeMs: number;
+  readonly identity: string;
+  readonly origin: string;
+}
+
+export function writeServiceChange(writer: WireWriter, message: ServiceChange): void {
+  writer.uint(1, message.revision);
+  writer.string(2, message.namespace);
+  writer.string(3, message.service);
+  writer.string(4, message.kind);
+  writer.string(5, message.key);
+  writer.bool(6, message.removed);
+  writer.string(7, message.detail);
+  writer.string(8, message.reason);
+  writer.uint(9, Math.ceil(message.timeMs));
+  writer.string(10, message.identity);
+  writer.string(11, message.origin);
 }
 
 export interface RestoreResult {
@@ -1709,6 +1741,9 @@ export interface Problem {
   readonly instances: number;
   readonly parts: readonly ProblemSubject[];
   readonly key: string;
+  readonly affected: readonly ProblemService[];
+  readonly silence: Silence | undefined;
+  readonly changes: readonly ProblemChange[];
 }
 
 export function writeProblem(writer: WireWriter, message: Problem): void {
@@ -1726,6 +1761,9 @@ export function writeProblem(writer: WireWriter, message: Problem): void {
   writer.uint(12, message.instances);
   for (const item of message.parts) { writeProblemSubject(writer.beginMessage(13), item); writer.endMessage(); }
   writer.string(14, message.key);
+  for (const item of message.affected) { writeProblemService(writer.beginMessage(15), item); writer.endMessage(); }
+  if (message.silence !== undefined) { writeSilence(writer.beginMessage(16), message.silence); writer.endMessage(); }
+  for (const item of message.changes) { writeProblemChange(writer.beginMessage(17), item); writer.endMessage(); }
 }
 
 export interface AffectedService {
@@ -2481,6 +2519,42 @@ export function writeProblemSubject(writer: WireWriter, message: ProblemSubject)
   writer.string(6, message.host);
   writer.string(7, message.zone);
   writer.string(8, message.name);
+}
+
+export interface ProblemService {
+  readonly service: string;
+  readonly severity: ProblemSeverity;
+  readonly silenced: boolean;
+}
+
+export function writeProblemService(writer: WireWriter, message: ProblemService): void {
+  writer.string(1, message.service);
+  writer.uint(2, numberOfProblemSeverity(message.severity));
+  writer.bool(3, message.silenced);
+}
+
+export interface Silence {
+  readonly key: string;
+  readonly untilMs: number;
+  readonly reason: string;
+  readonly identity: string;
+}
+
+export function writeSilence(writer: WireWriter, message: Silence): void {
+  writer.string(1, message.key);
+  writer.uint(2, Math.ceil(message.untilMs));
+  writer.string(3, message.reason);
+  writer.string(4, message.identity);
+}
+
+export interface ProblemChange {
+  readonly timeMs: number;
+  readonly text: string;
+}
+
+export function writeProblemChange(writer: WireWriter, message: ProblemChange): void {
+  writer.uint(1, Math.ceil(message.timeMs));
+  writer.string(2, message.text);
 }
 
 export interface Member {

@@ -8060,6 +8060,15 @@ export namespace rollcall {
             /** Problem key. */
             key: string;
 
+            /** Problem affected. */
+            affected: rollcall.v1.ProblemService.$Properties[];
+
+            /** Problem silence. */
+            silence?: (rollcall.v1.Silence.$Properties|null);
+
+            /** Problem changes. */
+            changes: rollcall.v1.ProblemChange.$Properties[];
+
             /**
              * Creates a new Problem instance using the specified properties.
              * @param [properties] Properties to set
@@ -8134,12 +8143,252 @@ export namespace rollcall {
                 /** Problem key */
                 key?: (string|null);
 
+                /** Problem affected */
+                affected?: (rollcall.v1.ProblemService.$Properties[]|null);
+
+                /** Problem silence */
+                silence?: (rollcall.v1.Silence.$Properties|null);
+
+                /** Problem changes */
+                changes?: (rollcall.v1.ProblemChange.$Properties[]|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a Problem. */
             type $Shape = rollcall.v1.Problem.$Properties;
+        }
+
+        /**
+         * Properties of a ProblemService.
+         * @deprecated Use rollcall.v1.ProblemService.$Properties instead.
+         */
+        interface IProblemService extends rollcall.v1.ProblemService.$Properties {
+        }
+
+        /** Represents a ProblemService. */
+        class ProblemService {
+
+            /**
+             * Constructs a new ProblemService.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ProblemService.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ProblemService service. */
+            service: string;
+
+            /** ProblemService severity. */
+            severity: rollcall.v1.ProblemSeverity;
+
+            /** ProblemService silenced. */
+            silenced: boolean;
+
+            /**
+             * Creates a new ProblemService instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ProblemService instance
+             */
+            static create(properties: rollcall.v1.ProblemService.$Shape): rollcall.v1.ProblemService & rollcall.v1.ProblemService.$Shape;
+            static create(properties?: rollcall.v1.ProblemService.$Properties): rollcall.v1.ProblemService;
+
+            /**
+             * Encodes the specified ProblemService message. Does not implicitly {@link rollcall.v1.ProblemService.verify|verify} messages.
+             * @param message ProblemService message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ProblemService.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ProblemService message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ProblemService & rollcall.v1.ProblemService.$Shape} ProblemService
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ProblemService & rollcall.v1.ProblemService.$Shape;
+        }
+
+        namespace ProblemService {
+
+            /** Properties of a ProblemService. */
+            interface $Properties {
+
+                /** ProblemService service */
+                service?: (string|null);
+
+                /** ProblemService severity */
+                severity?: (rollcall.v1.ProblemSeverity|null);
+
+                /** ProblemService silenced */
+                silenced?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ProblemService. */
+            type $Shape = rollcall.v1.ProblemService.$Properties;
+        }
+
+        /**
+         * Properties of a Silence.
+         * @deprecated Use rollcall.v1.Silence.$Properties instead.
+         */
+        interface ISilence extends rollcall.v1.Silence.$Properties {
+        }
+
+        /** Represents a Silence. */
+        class Silence {
+
+            /**
+             * Constructs a new Silence.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Silence.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Silence key. */
+            key: string;
+
+            /** Silence untilMs. */
+            untilMs: number;
+
+            /** Silence reason. */
+            reason: string;
+
+            /** Silence identity. */
+            identity: string;
+
+            /**
+             * Creates a new Silence instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Silence instance
+             */
+            static create(properties: rollcall.v1.Silence.$Shape): rollcall.v1.Silence & rollcall.v1.Silence.$Shape;
+            static create(properties?: rollcall.v1.Silence.$Properties): rollcall.v1.Silence;
+
+            /**
+             * Encodes the specified Silence message. Does not implicitly {@link rollcall.v1.Silence.verify|verify} messages.
+             * @param message Silence message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Silence.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Silence message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Silence & rollcall.v1.Silence.$Shape} Silence
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Silence & rollcall.v1.Silence.$Shape;
+        }
+
+        namespace Silence {
+
+            /** Properties of a Silence. */
+            interface $Properties {
+
+                /** Silence key */
+                key?: (string|null);
+
+                /** Silence untilMs */
+                untilMs?: (number|null);
+
+                /** Silence reason */
+                reason?: (string|null);
+
+                /** Silence identity */
+                identity?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Silence. */
+            type $Shape = rollcall.v1.Silence.$Properties;
+        }
+
+        /**
+         * Properties of a ProblemChange.
+         * @deprecated Use rollcall.v1.ProblemChange.$Properties instead.
+         */
+        interface IProblemChange extends rollcall.v1.ProblemChange.$Properties {
+        }
+
+        /** Represents a ProblemChange. */
+        class ProblemChange {
+
+            /**
+             * Constructs a new ProblemChange.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ProblemChange.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ProblemChange timeMs. */
+            timeMs: number;
+
+            /** ProblemChange text. */
+            text: string;
+
+            /**
+             * Creates a new ProblemChange instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ProblemChange instance
+             */
+            static create(properties: rollcall.v1.ProblemChange.$Shape): rollcall.v1.ProblemChange & rollcall.v1.ProblemChange.$Shape;
+            static create(properties?: rollcall.v1.ProblemChange.$Properties): rollcall.v1.ProblemChange;
+
+            /**
+             * Encodes the specified ProblemChange message. Does not implicitly {@link rollcall.v1.ProblemChange.verify|verify} messages.
+             * @param message ProblemChange message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ProblemChange.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ProblemChange message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ProblemChange & rollcall.v1.ProblemChange.$Shape} ProblemChange
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ProblemChange & rollcall.v1.ProblemChange.$Shape;
+        }
+
+        namespace ProblemChange {
+
+            /** Properties of a ProblemChange. */
+            interface $Properties {
+
+                /** ProblemChange timeMs */
+                timeMs?: (number|null);
+
+                /** ProblemChange text */
+                text?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ProblemChange. */
+            type $Shape = rollcall.v1.ProblemChange.$Properties;
         }
 
         /**
@@ -14728,6 +14977,9 @@ export namespace rollcall {
             /** ListChangesRequest beforeRevision. */
             beforeRevision: number;
 
+            /** ListChangesRequest timeline. */
+            timeline: boolean;
+
             /**
              * Creates a new ListChangesRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -14780,6 +15032,9 @@ export namespace rollcall {
 
                 /** ListChangesRequest beforeRevision */
                 beforeRevision?: (number|null);
+
+                /** ListChangesRequest timeline */
+                timeline?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -14857,6 +15112,9 @@ export namespace rollcall {
             /** Change removedInstance. */
             removedInstance?: (rollcall.v1.InstanceView.$Properties|null);
 
+            /** Change aspect. */
+            aspect: string;
+
             /**
              * Creates a new Change instance using the specified properties.
              * @param [properties] Properties to set
@@ -14922,12 +15180,140 @@ export namespace rollcall {
                 /** Change removedInstance */
                 removedInstance?: (rollcall.v1.InstanceView.$Properties|null);
 
+                /** Change aspect */
+                aspect?: (string|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a Change. */
             type $Shape = rollcall.v1.Change.$Properties;
+        }
+
+        /**
+         * Properties of a ServiceChange.
+         * @deprecated Use rollcall.v1.ServiceChange.$Properties instead.
+         */
+        interface IServiceChange extends rollcall.v1.ServiceChange.$Properties {
+        }
+
+        /** Represents a ServiceChange. */
+        class ServiceChange {
+
+            /**
+             * Constructs a new ServiceChange.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ServiceChange.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ServiceChange revision. */
+            revision: number;
+
+            /** ServiceChange namespace. */
+            namespace: string;
+
+            /** ServiceChange service. */
+            service: string;
+
+            /** ServiceChange kind. */
+            kind: string;
+
+            /** ServiceChange key. */
+            key: string;
+
+            /** ServiceChange removed. */
+            removed: boolean;
+
+            /** ServiceChange detail. */
+            detail: string;
+
+            /** ServiceChange reason. */
+            reason: string;
+
+            /** ServiceChange timeMs. */
+            timeMs: number;
+
+            /** ServiceChange identity. */
+            identity: string;
+
+            /** ServiceChange origin. */
+            origin: string;
+
+            /**
+             * Creates a new ServiceChange instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ServiceChange instance
+             */
+            static create(properties: rollcall.v1.ServiceChange.$Shape): rollcall.v1.ServiceChange & rollcall.v1.ServiceChange.$Shape;
+            static create(properties?: rollcall.v1.ServiceChange.$Properties): rollcall.v1.ServiceChange;
+
+            /**
+             * Encodes the specified ServiceChange message. Does not implicitly {@link rollcall.v1.ServiceChange.verify|verify} messages.
+             * @param message ServiceChange message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ServiceChange.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ServiceChange message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ServiceChange & rollcall.v1.ServiceChange.$Shape} ServiceChange
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ServiceChange & rollcall.v1.ServiceChange.$Shape;
+        }
+
+        namespace ServiceChange {
+
+            /** Properties of a ServiceChange. */
+            interface $Properties {
+
+                /** ServiceChange revision */
+                revision?: (number|null);
+
+                /** ServiceChange namespace */
+                namespace?: (string|null);
+
+                /** ServiceChange service */
+                service?: (string|null);
+
+                /** ServiceChange kind */
+                kind?: (string|null);
+
+                /** ServiceChange key */
+                key?: (string|null);
+
+                /** ServiceChange removed */
+                removed?: (boolean|null);
+
+                /** ServiceChange detail */
+                detail?: (string|null);
+
+                /** ServiceChange reason */
+                reason?: (string|null);
+
+                /** ServiceChange timeMs */
+                timeMs?: (number|null);
+
+                /** ServiceChange identity */
+                identity?: (string|null);
+
+                /** ServiceChange origin */
+                origin?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ServiceChange. */
+            type $Shape = rollcall.v1.ServiceChange.$Properties;
         }
 
         /**
@@ -14963,6 +15349,9 @@ export namespace rollcall {
 
             /** ListChangesResponse oldestTimeMs. */
             oldestTimeMs: number;
+
+            /** ListChangesResponse serviceChanges. */
+            serviceChanges: rollcall.v1.ServiceChange.$Properties[];
 
             /**
              * Creates a new ListChangesResponse instance using the specified properties.
@@ -15010,6 +15399,9 @@ export namespace rollcall {
 
                 /** ListChangesResponse oldestTimeMs */
                 oldestTimeMs?: (number|null);
+
+                /** ListChangesResponse serviceChanges */
+                serviceChanges?: (rollcall.v1.ServiceChange.$Properties[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -11305,6 +11305,8 @@ export const rollcall = $root.rollcall = (() => {
             const Problem = function (properties) {
                 this.services = [];
                 this.parts = [];
+                this.affected = [];
+                this.changes = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -11325,6 +11327,9 @@ export const rollcall = $root.rollcall = (() => {
             Problem.prototype.instances = 0;
             Problem.prototype.parts = $util.emptyArray;
             Problem.prototype.key = "";
+            Problem.prototype.affected = $util.emptyArray;
+            Problem.prototype.silence = null;
+            Problem.prototype.changes = $util.emptyArray;
 
             Problem.create = function(properties) {
                 return new Problem(properties);
@@ -11367,6 +11372,14 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.ProblemSubject.encode(message.parts[i], writer.uint32(106).fork(), _depth + 1).ldelim();
                 if (message.key != null && $Object.hasOwnProperty.call(message, "key") && message.key !== "")
                     writer.uint32(114).string(message.key);
+                if (message.affected != null && message.affected.length)
+                    for (let i = 0; i < message.affected.length; ++i)
+                        $root.rollcall.v1.ProblemService.encode(message.affected[i], writer.uint32(122).fork(), _depth + 1).ldelim();
+                if (message.silence != null && $Object.hasOwnProperty.call(message, "silence"))
+                    $root.rollcall.v1.Silence.encode(message.silence, writer.uint32(130).fork(), _depth + 1).ldelim();
+                if (message.changes != null && message.changes.length)
+                    for (let i = 0; i < message.changes.length; ++i)
+                        $root.rollcall.v1.ProblemChange.encode(message.changes[i], writer.uint32(138).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -11521,6 +11534,28 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.key;
                             continue;
                         }
+                    case 15: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.affected && message.affected.length))
+                                message.affected = [];
+                            message.affected.push($root.rollcall.v1.ProblemService.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 16: {
+                            if (wireType !== 2)
+                                break;
+                            message.silence = $root.rollcall.v1.Silence.decode(reader, reader.size(), $undefined, _depth + 1, message.silence);
+                            continue;
+                        }
+                    case 17: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.changes && message.changes.length))
+                                message.changes = [];
+                            message.changes.push($root.rollcall.v1.ProblemChange.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -11539,6 +11574,336 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return Problem;
+        });
+
+        $late(v1, 'ProblemService', function() {
+
+            const ProblemService = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ProblemService.prototype.service = "";
+            ProblemService.prototype.severity = 0;
+            ProblemService.prototype.silenced = false;
+
+            ProblemService.create = function(properties) {
+                return new ProblemService(properties);
+            };
+
+            ProblemService.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.service != null && $Object.hasOwnProperty.call(message, "service") && message.service !== "")
+                    writer.uint32(10).string(message.service);
+                if (message.severity != null && $Object.hasOwnProperty.call(message, "severity") && message.severity !== 0)
+                    writer.uint32(16).int32(message.severity);
+                if (message.silenced != null && $Object.hasOwnProperty.call(message, "silenced") && message.silenced !== false)
+                    writer.uint32(24).bool(message.silenced);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ProblemService.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ProblemService();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.service = value;
+                            else
+                                delete message.service;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.severity = value;
+                            else
+                                delete message.severity;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.silenced = value;
+                            else
+                                delete message.silenced;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ProblemService;
+        });
+
+        $late(v1, 'Silence', function() {
+
+            const Silence = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            Silence.prototype.key = "";
+            Silence.prototype.untilMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Silence.prototype.reason = "";
+            Silence.prototype.identity = "";
+
+            Silence.create = function(properties) {
+                return new Silence(properties);
+            };
+
+            Silence.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.key != null && $Object.hasOwnProperty.call(message, "key") && message.key !== "")
+                    writer.uint32(10).string(message.key);
+                if (message.untilMs != null && $Object.hasOwnProperty.call(message, "untilMs") && (typeof message.untilMs === "object" ? message.untilMs.low || message.untilMs.high : message.untilMs !== 0))
+                    writer.uint32(16).uint64(message.untilMs);
+                if (message.reason != null && $Object.hasOwnProperty.call(message, "reason") && message.reason !== "")
+                    writer.uint32(26).string(message.reason);
+                if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
+                    writer.uint32(34).string(message.identity);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            Silence.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.Silence();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.key = value;
+                            else
+                                delete message.key;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.untilMs = value;
+                            else
+                                delete message.untilMs;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.reason = value;
+                            else
+                                delete message.reason;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.identity = value;
+                            else
+                                delete message.identity;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return Silence;
+        });
+
+        $late(v1, 'ProblemChange', function() {
+
+            const ProblemChange = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ProblemChange.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ProblemChange.prototype.text = "";
+
+            ProblemChange.create = function(properties) {
+                return new ProblemChange(properties);
+            };
+
+            ProblemChange.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.timeMs != null && $Object.hasOwnProperty.call(message, "timeMs") && (typeof message.timeMs === "object" ? message.timeMs.low || message.timeMs.high : message.timeMs !== 0))
+                    writer.uint32(8).uint64(message.timeMs);
+                if (message.text != null && $Object.hasOwnProperty.call(message, "text") && message.text !== "")
+                    writer.uint32(18).string(message.text);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ProblemChange.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ProblemChange();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.timeMs = value;
+                            else
+                                delete message.timeMs;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.text = value;
+                            else
+                                delete message.text;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ProblemChange;
         });
 
         $late(v1, 'ProblemSubject', function() {
@@ -20917,6 +21282,7 @@ export const rollcall = $root.rollcall = (() => {
             ListChangesRequest.prototype.minRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ListChangesRequest.prototype.pageSize = 0;
             ListChangesRequest.prototype.beforeRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ListChangesRequest.prototype.timeline = false;
 
             ListChangesRequest.create = function(properties) {
                 return new ListChangesRequest(properties);
@@ -20943,6 +21309,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(48).uint32(message.pageSize);
                 if (message.beforeRevision != null && $Object.hasOwnProperty.call(message, "beforeRevision") && (typeof message.beforeRevision === "object" ? message.beforeRevision.low || message.beforeRevision.high : message.beforeRevision !== 0))
                     writer.uint32(56).uint64(message.beforeRevision);
+                if (message.timeline != null && $Object.hasOwnProperty.call(message, "timeline") && message.timeline !== false)
+                    writer.uint32(64).bool(message.timeline);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21039,6 +21407,15 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.beforeRevision;
                             continue;
                         }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.timeline = value;
+                            else
+                                delete message.timeline;
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -21088,6 +21465,7 @@ export const rollcall = $root.rollcall = (() => {
             Change.prototype.identity = "";
             Change.prototype.origin = "";
             Change.prototype.removedInstance = null;
+            Change.prototype.aspect = "";
 
             Change.create = function(properties) {
                 return new Change(properties);
@@ -21122,6 +21500,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(82).string(message.origin);
                 if (message.removedInstance != null && $Object.hasOwnProperty.call(message, "removedInstance"))
                     $root.rollcall.v1.InstanceView.encode(message.removedInstance, writer.uint32(90).fork(), _depth + 1).ldelim();
+                if (message.aspect != null && $Object.hasOwnProperty.call(message, "aspect") && message.aspect !== "")
+                    writer.uint32(98).string(message.aspect);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21245,6 +21625,15 @@ export const rollcall = $root.rollcall = (() => {
                             message.removedInstance = $root.rollcall.v1.InstanceView.decode(reader, reader.size(), $undefined, _depth + 1, message.removedInstance);
                             continue;
                         }
+                    case 12: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.aspect = value;
+                            else
+                                delete message.aspect;
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -21265,10 +21654,217 @@ export const rollcall = $root.rollcall = (() => {
             return Change;
         });
 
+        $late(v1, 'ServiceChange', function() {
+
+            const ServiceChange = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ServiceChange.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ServiceChange.prototype.namespace = "";
+            ServiceChange.prototype.service = "";
+            ServiceChange.prototype.kind = "";
+            ServiceChange.prototype.key = "";
+            ServiceChange.prototype.removed = false;
+            ServiceChange.prototype.detail = "";
+            ServiceChange.prototype.reason = "";
+            ServiceChange.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ServiceChange.prototype.identity = "";
+            ServiceChange.prototype.origin = "";
+
+            ServiceChange.create = function(properties) {
+                return new ServiceChange(properties);
+            };
+
+            ServiceChange.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.revision != null && $Object.hasOwnProperty.call(message, "revision") && (typeof message.revision === "object" ? message.revision.low || message.revision.high : message.revision !== 0))
+                    writer.uint32(8).uint64(message.revision);
+                if (message.namespace != null && $Object.hasOwnProperty.call(message, "namespace") && message.namespace !== "")
+                    writer.uint32(18).string(message.namespace);
+                if (message.service != null && $Object.hasOwnProperty.call(message, "service") && message.service !== "")
+                    writer.uint32(26).string(message.service);
+                if (message.kind != null && $Object.hasOwnProperty.call(message, "kind") && message.kind !== "")
+                    writer.uint32(34).string(message.kind);
+                if (message.key != null && $Object.hasOwnProperty.call(message, "key") && message.key !== "")
+                    writer.uint32(42).string(message.key);
+                if (message.removed != null && $Object.hasOwnProperty.call(message, "removed") && message.removed !== false)
+                    writer.uint32(48).bool(message.removed);
+                if (message.detail != null && $Object.hasOwnProperty.call(message, "detail") && message.detail !== "")
+                    writer.uint32(58).string(message.detail);
+                if (message.reason != null && $Object.hasOwnProperty.call(message, "reason") && message.reason !== "")
+                    writer.uint32(66).string(message.reason);
+                if (message.timeMs != null && $Object.hasOwnProperty.call(message, "timeMs") && (typeof message.timeMs === "object" ? message.timeMs.low || message.timeMs.high : message.timeMs !== 0))
+                    writer.uint32(72).uint64(message.timeMs);
+                if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
+                    writer.uint32(82).string(message.identity);
+                if (message.origin != null && $Object.hasOwnProperty.call(message, "origin") && message.origin !== "")
+                    writer.uint32(90).string(message.origin);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ServiceChange.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ServiceChange();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.revision = value;
+                            else
+                                delete message.revision;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.namespace = value;
+                            else
+                                delete message.namespace;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.service = value;
+                            else
+                                delete message.service;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.kind = value;
+                            else
+                                delete message.kind;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.key = value;
+                            else
+                                delete message.key;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.removed = value;
+                            else
+                                delete message.removed;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.detail = value;
+                            else
+                                delete message.detail;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.reason = value;
+                            else
+                                delete message.reason;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.timeMs = value;
+                            else
+                                delete message.timeMs;
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.identity = value;
+                            else
+                                delete message.identity;
+                            continue;
+                        }
+                    case 11: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.origin = value;
+                            else
+                                delete message.origin;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ServiceChange;
+        });
+
         $late(v1, 'ListChangesResponse', function() {
 
             const ListChangesResponse = function (properties) {
                 this.changes = [];
+                this.serviceChanges = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -21280,6 +21876,7 @@ export const rollcall = $root.rollcall = (() => {
             ListChangesResponse.prototype.nextBeforeRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ListChangesResponse.prototype.compactedRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ListChangesResponse.prototype.oldestTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ListChangesResponse.prototype.serviceChanges = $util.emptyArray;
 
             ListChangesResponse.create = function(properties) {
                 return new ListChangesResponse(properties);
@@ -21303,6 +21900,9 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(32).uint64(message.compactedRevision);
                 if (message.oldestTimeMs != null && $Object.hasOwnProperty.call(message, "oldestTimeMs") && (typeof message.oldestTimeMs === "object" ? message.oldestTimeMs.low || message.oldestTimeMs.high : message.oldestTimeMs !== 0))
                     writer.uint32(40).uint64(message.oldestTimeMs);
+                if (message.serviceChanges != null && message.serviceChanges.length)
+                    for (let i = 0; i < message.serviceChanges.length; ++i)
+                        $root.rollcall.v1.ServiceChange.encode(message.serviceChanges[i], writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21375,6 +21975,14 @@ export const rollcall = $root.rollcall = (() => {
                                 message.oldestTimeMs = value;
                             else
                                 delete message.oldestTimeMs;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.serviceChanges && message.serviceChanges.length))
+                                message.serviceChanges = [];
+                            message.serviceChanges.push($root.rollcall.v1.ServiceChange.decode(reader, reader.size(), $undefined, _depth + 1));
                             continue;
                         }
                     }

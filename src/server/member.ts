@@ -239,7 +239,7 @@ export class Member {
     this.clusters = services.clusters;
     this.hosts = hostNames(this, clock, options.dns);
     this.#monitor = problemMonitor({ ...options, replica, services, omitted: this.omitted, onError: this.onError });
-    this.problems = new ProblemList(this.#monitor, this.access);
+    this.problems = new ProblemList(this.#monitor, this.access, () => replica.state);
     reportFreshness(replica);
     this.#grpc = this.#grpcServer(services);
     this.calls = this.#grpc.calls;

@@ -8,6 +8,7 @@ import type { Instance } from '../../client/types.ts';
 import { objectText } from '../../domain/applied.ts';
 import { isLockFlags } from '../../domain/settings/key-flags.ts';
 import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
+import { silenceNamespace } from '../../domain/problems/silences.ts';
 import { syncNamespace } from '../../domain/sync-status.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
 import { type ExportedEntry, exportText } from '../config/export-text.ts';
@@ -169,7 +170,7 @@ function policiesIn({ notes }: Dumping, { policies, trustDomain }: StoredPolicie
 }
 
 async function readSettings({ client, omit, reveal }: Dumping, namespace: string): Promise<ExportedEntry[]> {
-  if (namespace === syncNamespace) return [];
+  if (namespace === syncNamespace || namespace === silenceNamespace) return [];
   const { entries = [] } = (await ifAllowed(ifSupported(client.config.list({ namespace })))) ?? {};
   const whyOmitted = (entry: ConfigEntry): string | undefined => {
     if (entry.lock || isLockFlags(exactFlagsOf(entry))) return "locks of Consul's clients";

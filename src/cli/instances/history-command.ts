@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { Change } from '../../client/types.ts';
 import { isCrash } from '../../domain/released-texts.ts';
 import { stateText } from '../../format/callable-text.ts';
+import { aspectText, serviceChangeText } from '../../format/change-text.ts';
 import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
@@ -11,7 +11,10 @@ import { inNamespaces, listedNamespace, namespaceColumns, notePartialList } from
 import { checkGivenService } from './instance-options.ts';
 import {
   endpointsText,
+  entriesOf,
+  type Entry,
   historyEndText,
+  isOfInstance,
   mergedChanges,
   type RecentChanges,
   recentChanges,
@@ -34,6 +37,7 @@ interface Flags {
   readonly limit?: number;
   readonly before?: number;
   readonly wide?: true;
+  readonly timeline?: true;
 }
 
 export function addHistoryCommand(program: Command, io: CliIo): void {
@@ -42,7 +46,8 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
     .summary('show who has changed a service')
     .description(
       'Shows the last changes of a service, or of all services in the namespace, the latest first: who made them, ' +
-        'when, from where and why.',
+        'when, from where and why. It covers instances, drains, routes, other policies, and the settings that begin ' +
+        'with SERVICE/.',
     )
     .option('--id <id>', 'only changes of this instance')
     .option('--since <duration>', 'only changes in this period, such as 10m, with their endpoints', parseLongDuration)
@@ -50,6 +55,7 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
       parseInteger(text, 1),
     )
     .option('--before <revision>', 'only changes before this revision', (text) => parseInteger(text, 1))
+    .option('--timeline', 'with --output json: also policies and settings, as in the table')
     .option('--wide', wideText)
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: Flags, command: Command) => {
@@ -57,7 +63,9 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
       if (service === '') checkGivenService(service);
       const { before, id, since, limit = since === undefined ? limitDefault : undefined } = flags;
       const sinceTimeMs = since === undefined ? 0 : clockOf(context).wallMs() - since;
-      const query = { service, namespace: context.namespace, id, limit, beforeRevision: before, sinceTimeMs };
+      // Released scripts count on `--limit 1` to give an instance's change.
+      const timeline = flags.timeline ?? context.output.format !== 'json';
+      const query = { service, namespace: context.namespace, id, limit, beforeRevision: before, sinceTimeMs, timeline };
       const histories = await withRetryNotices(context, (client) =>
         inNamespaces(client, context, { withOnly: 'settings' }, async (namespace) => {
           const found = await recentChanges(client, { ...query, namespace });
@@ -66,7 +74,7 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
         }),
       );
       const history = mergedChanges(histories, limit);
-      if (context.output.format === 'json') await printJson(context, service ?? '', history);
+      if (context.output.format === 'json') await printJson(context, service ?? '', history, timeline);
       else await printTable(context, service ?? '', history, flags);
       // Members list only namespaces with content.
       if (context.allNamespaces === true)
@@ -74,8 +82,8 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
     });
 }
 
-function printJson(context: CliContext, service: string, history: RecentChanges): Promise<void> {
-  const { changes, header, ...end } = history;
+function printJson(context: CliContext, service: string, history: RecentChanges, isTimeline: boolean): Promise<void> {
+  const { changes, header, serviceChanges, ...end } = history;
   return context.output.json('rollcall.history.v1', {
     namespace: listedNamespace(context),
     service,
@@ -85,6 +93,7 @@ function printJson(context: CliContext, service: string, history: RecentChanges)
       instance,
       removedInstance,
     })),
+    ...(isTimeline && { serviceChanges }),
     ...end,
   });
 }
@@ -92,19 +101,25 @@ function printJson(context: CliContext, service: string, history: RecentChanges)
 async function printTable(context: CliContext, service: string, history: RecentChanges, flags: Flags): Promise<void> {
   const { output } = context;
   const namespace = listedNamespace(context);
-  const { changes, nextBeforeRevision, truncated } = history;
+  const { nextBeforeRevision, truncated } = history;
+  const changes = entriesOf(history);
   const { since, wide } = flags;
-  const columns: readonly Column<Change>[] = [
-    ...namespaceColumns(context, ({ key }: Change) => key.namespace),
+  const nameOf = (each: Entry) => (isOfInstance(each) ? each.key : { id: '', ...each });
+  const columns: readonly Column<Entry>[] = [
+    ...namespaceColumns(context, (each: Entry) => nameOf(each).namespace),
     { title: 'WHEN', cell: ({ timeMs }) => timeText(timeMs) },
-    ...(service === '' ? [{ title: 'SERVICE', cell: ({ key }: Change) => key.service }] : []),
-    { title: 'ID', cell: ({ key }) => key.id },
+    ...(service === '' ? [{ title: 'SERVICE', cell: (each: Entry) => nameOf(each).service }] : []),
+    { title: 'ID', cell: (each) => nameOf(each).id },
     { title: 'WHAT', cell: whatOf },
     { title: 'WHO', cell: ({ identity }) => identity },
     { title: 'FROM', cell: ({ origin }) => origin },
     { title: 'WHY', cell: ({ reason }) => reason, wide: true },
     { title: 'REVISION', cell: ({ revision }) => String(revision), wide: true },
-    { title: 'ENDPOINTS', cell: endpointsText, ...(since === undefined ? { wide: true } : {}) },
+    {
+      title: 'ENDPOINTS',
+      cell: (each) => (isOfInstance(each) ? endpointsText(each) : ''),
+      ...(since === undefined ? { wide: true } : {}),
+    },
   ];
   if (changes.length > 0) await output.columns(columns, changes, wide === true);
   const period = since === undefined ? '' : ` in the last ${formatDuration(since)}`;
@@ -115,7 +130,11 @@ async function printTable(context: CliContext, service: string, history: RecentC
     output.message(`earlier ones: \`rollcall history${scope} --before ${nextBeforeRevision}\``);
 }
 
-function whatOf({ cause, instance, kind, reason }: Change): string {
+function whatOf(change: Entry): string {
+  if (!isOfInstance(change)) return serviceChangeText(change);
+  const { aspect, cause, instance, kind, reason } = change;
+  const ofAspect = aspectText(aspect, instance?.condition?.drain !== undefined);
+  if (ofAspect !== undefined) return ofAspect;
   if (kind === 'removed') return isCrash(reason) ? `${causeText(cause)}: ${reason}` : causeText(cause);
   const state = instance === undefined ? 'up' : stateText(instance);
   if (state === 'up' && instance?.warmUpPercent !== undefined) return `${kind}, warm-up ${instance.warmUpPercent}%`;

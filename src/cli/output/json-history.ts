@@ -17,6 +17,21 @@ const change = part('change', {
   timeMs: count('Unix milliseconds; 0: from before the cluster recorded it'),
   identity: text('who made the change; `system`: the cluster itself'),
   origin: text('address of the caller, or id of a member'),
+  aspect: text('`route` or `drain`, if the members have updated the instance for that').optional(),
+});
+
+const serviceChange = part('service-change', {
+  revision: count('revision of the change'),
+  namespace: text('of the service'),
+  service: text('`*`: the default of the namespace; of a setting, the first part of its key, if it has several'),
+  kind: text('`setting`, `route`, `fallback`, `fail-open`, `warm-up`, `zones`, `tls` or `callers`'),
+  key: text('of a setting'),
+  removed: flag('the policy or setting was removed'),
+  detail: text('the new policy, for people; never the value of a setting'),
+  reason: text('as the caller gave it'),
+  timeMs: count('Unix milliseconds'),
+  identity: text('who made the change'),
+  origin: text('of a setting: the address of the caller'),
 });
 
 const removal = part('removal', {
@@ -42,7 +57,8 @@ export const historyDocuments = {
     namespace: text('as requested'),
     service: text('as requested; empty: all'),
     revision: count('revision of the response'),
-    changes: list(change, 'the latest first'),
+    changes: list(change, 'of instances, the latest first'),
+    serviceChanges: list(serviceChange, 'with `--timeline`: of policies and settings, the latest first').optional(),
     nextBeforeRevision: count('for `--before`, to see earlier changes; 0: there are none, or none in the period'),
     ...historyEnd,
   }),

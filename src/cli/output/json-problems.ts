@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { count, document, list, part, text } from './json-parts.ts';
+import { count, document, flag, list, part, text } from './json-parts.ts';
 
 const severity = z.enum(['critical', 'warning', 'notice']);
 
@@ -13,6 +13,18 @@ const subject = part('problem-subject', {
   zone: text('of the instances'),
   name: text('any other subject, such as an identity or `namespace/key`'),
 });
+
+const silence = part('silence', {
+  key: text('of its setting in the namespace `rollcall-silences`'),
+  untilMs: count('Unix milliseconds'),
+  reason: text('as its author gave it'),
+  identity: text('who has set it'),
+});
+
+const problemChanges = list(
+  part('problem-change', { timeMs: count('Unix milliseconds'), text: text('for people') }),
+  'up to 4 changes of its services just before it began, the latest first',
+);
 
 export const listedProblem = part('listed-problem', {
   id: text('unique in the list; it stays the same while the kind and the cause do'),
@@ -29,6 +41,16 @@ export const listedProblem = part('listed-problem', {
   services: list(z.string(), 'at most 10 of the affected services, as `namespace/service`'),
   instances: count('affected instances, for the kinds `instances-*`'),
   parts: list(subject, 'at most 100 of the affected instances or members, if there are several'),
+  affected: list(
+    part('problem-service', {
+      service: text('as `namespace/service`'),
+      severity: severity.describe('of its part'),
+      silenced: flag('a silence covers its part'),
+    }),
+    'all affected services; empty from older members',
+  ).optional(),
+  silence: silence.nullable().optional().describe('set while silences cover the whole problem'),
+  changes: problemChanges.optional(),
 });
 
 export const gaps = list(z.string(), 'what the list of problems may lack');
@@ -57,12 +79,33 @@ export const serviceLists = {
   ),
 };
 
+const notifiedProblem = part('notified-problem', {
+  state: z
+    .enum(['new', 'open', 'resolved', 'lowered', 'unlisted'])
+    .describe('`lowered`: below `--severity`; `unlisted`: it is gone, but no member has seen it end'),
+  severity: z.enum(['critical', 'warning']).describe('the worst among `services`'),
+  services: list(z.string(), 'those that the filter covers, as `namespace/service`'),
+  id: text('as in the list'),
+  kind: text('as in the list, or `unreadable`, `incomplete` or `test`'),
+  title: text('for people'),
+  evidence: text('for people; may be empty'),
+  next: text('what to do about it'),
+  sinceMs: count('Unix milliseconds'),
+  changes: list(z.string(), 'what has changed just before'),
+});
+
 export const problemDocuments = {
+  'rollcall.notification.v1': document('rollcall.notification.v1', {
+    cluster: text('from `--name`'),
+    title: text('one line, for people'),
+    text: text('the first problems, for people'),
+    problems: list(notifiedProblem, 'all open ones, and those that have ended since the last message'),
+  }),
+  'rollcall.silences.v1': document('rollcall.silences.v1', {
+    silences: list(silence, 'those that have not ended, by key'),
+  }),
   'rollcall.problems.v1': document('rollcall.problems.v1', {
-    problems: list(
-      listedProblem,
-      'at most 500: the open ones by severity, then those that have ended in the last 15 minutes',
-    ),
+    problems: list(listedProblem, 'at most 500: the open ones by severity, then those that have ended in the last day'),
     gaps,
     computedMs: count('Unix milliseconds; 0: not yet'),
   }),

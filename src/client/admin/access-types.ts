@@ -86,6 +86,8 @@ export interface HistoryOptions extends ReadOptions {
   readonly limit?: number | undefined;
   /** Only changes before this revision, or `nextBeforeRevision` of the last response. */
   readonly beforeRevision?: number | undefined;
+  /** Without `id`: adds `serviceChanges`, and leaves out the updates that only follow from a new route. */
+  readonly timeline?: boolean | undefined;
 }
 
 /** One change of an instance, with who made it, from where and why. */
@@ -105,12 +107,30 @@ export interface Change {
   readonly timeMs: number;
   readonly identity: string;
   readonly origin: string;
+  /** `route` or `drain`, if the members have updated the instance for that. */
+  readonly aspect?: string;
+}
+
+/** A change of a service's policy, or of a setting. It never has the value of a setting. */
+export interface ServiceChange extends Pick<Change, 'identity' | 'origin' | 'reason' | 'revision' | 'timeMs'> {
+  readonly namespace: string;
+  /** `*`: the default of the namespace. Of a setting: the first part of its key, if it has several. */
+  readonly service: string;
+  /** `setting`, `route`, `fallback`, `fail-open`, `warm-up`, `zones`, `tls` or `callers`. */
+  readonly kind: string;
+  /** Of a setting. */
+  readonly key: string;
+  readonly removed: boolean;
+  /** The new policy, for people. */
+  readonly detail: string;
 }
 
 export interface History {
   readonly header: Header;
   /** The latest first. */
   readonly changes: readonly Change[];
+  /** With `timeline`, the latest first. Members before 0.3.0 send none. */
+  readonly serviceChanges?: readonly ServiceChange[];
   /** The cursor for older changes. Exceeds all revisions if the page ends inside a revision; 0: none are retained. */
   readonly nextBeforeRevision: number;
   /** Changes up to this revision are not retained; 0: the history is complete, or the member is too old to say. */

@@ -39,6 +39,21 @@ export interface Problem {
   readonly instances: number;
   /** At most 100 of the affected instances or members, if there are several. */
   readonly parts: readonly Problem['subject'][];
+  /** All affected services, as `namespace/service`. Empty from members before 0.3.0. */
+  readonly affected?: readonly {
+    readonly service: string;
+    readonly severity: ProblemSeverity;
+    readonly silenced: boolean;
+  }[];
+  /** Set while silences cover the whole problem. */
+  readonly silence?: {
+    readonly key: string;
+    readonly untilMs: number;
+    readonly reason: string;
+    readonly identity: string;
+  } | null;
+  /** Up to 4 changes of its services just before it began, the latest first. */
+  readonly changes?: readonly { readonly timeMs: number; readonly text: string }[];
 }
 
 /** A service with an open problem. */
@@ -61,7 +76,7 @@ export interface LostHost {
 
 /** Everything is healthy only if no problem is open and there are no gaps. */
 export interface ProblemsListed {
-  /** At most 500: the open ones by severity, then those that have ended in the last 15 minutes. */
+  /** At most 500: the open ones by severity, then those that have ended in the last day. */
   readonly problems: readonly Problem[];
   /** What the list may lack, in words. */
   readonly gaps: readonly string[];

@@ -10,7 +10,7 @@ export async function listProblems(send: SendOrder, options: ProblemsOptions): P
   checkArguments.problems('', options);
   const { namespace = defaultNamespace, service = '', signal } = options;
   const response = await send('listProblems', { namespace, service }, { write: false, signal });
-  const { AffectedService, Problem, ProblemSubject } = rollcall.v1;
+  const { AffectedService, Problem, ProblemChange, ProblemService, ProblemSubject, Silence } = rollcall.v1;
   const severityOf = ({ severity }: { readonly severity?: number | null }): ProblemSeverity =>
     severities[severity ?? 0] ?? 'warning';
   return {
@@ -19,6 +19,12 @@ export async function listProblems(send: SendOrder, options: ProblemsOptions): P
       severity: severityOf(each),
       subject: fieldsOf(ProblemSubject, each.subject ?? {}),
       parts: (each.parts ?? []).map((part) => fieldsOf(ProblemSubject, part)),
+      affected: (each.affected ?? []).map((part) => ({
+        ...fieldsOf(ProblemService, part),
+        severity: severityOf(part),
+      })),
+      silence: each.silence ? fieldsOf(Silence, each.silence) : null,
+      changes: (each.changes ?? []).map((change) => fieldsOf(ProblemChange, change)),
     })),
     gaps: response.gaps,
     services: response.services.map((each) => ({ ...fieldsOf(AffectedService, each), severity: severityOf(each) })),

@@ -18,14 +18,18 @@ export async function readHistory(send: SendOrder, options: HistoryOptions): Pro
     minRevision = 0,
     namespace = defaultNamespace,
     service = '',
+    timeline = false,
   } = options;
   const consistency = toConsistency(options.consistency);
-  const request = { namespace, service, id, consistency, minRevision, pageSize: limit, beforeRevision };
+  const request = { namespace, service, id, consistency, minRevision, pageSize: limit, beforeRevision, timeline };
   const response = await send('listChanges', withWholeNumbers(request), { write: false, signal: options.signal });
   const { changes, compactedRevision, header, nextBeforeRevision, oldestTimeMs } = response;
   return {
     header: fromHeader(header),
     changes: changes.map(fromChange),
+    ...(timeline && {
+      serviceChanges: response.serviceChanges.map((each) => fieldsOf(rollcall.v1.ServiceChange, each)),
+    }),
     nextBeforeRevision,
     compactedRevision,
     oldestTimeMs,

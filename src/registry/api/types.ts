@@ -174,6 +174,7 @@ export interface ListChangesRequest {
   readonly pageSize: number;
   /** 0: the latest. */
   readonly beforeRevision: number;
+  readonly timeline?: boolean;
 }
 export interface ListChangesResponse extends Omit<WithHeader<wire.ListChangesResponse>, 'changes'> {
   /** The latest first. */

@@ -207,6 +207,11 @@ export class Access {
     return this.enforcement !== 'on' || this.may(identity, 'read', target);
   }
 
+  /** @param target `namespace/key`. */
+  seesKey(identity: Identity, target: string): boolean {
+    return this.enforcement !== 'on' || this.may(identity, 'read', target, 'key');
+  }
+
   /** Whether the caller may see the headers of this service's health checks. */
   seesCheckHeaders(identity: Identity, target: string): boolean {
     return this.enforcement !== 'on' || (this.may(identity, 'register', target) && !this.#isRevoked(identity));

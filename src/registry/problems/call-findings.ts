@@ -6,7 +6,8 @@ import { minus, rateOf, type Sample } from '../call-stats/outlier-test.ts';
 import { mergedContext } from '../call-stats/recent-calls.ts';
 import { type CalledService, isLocal, isNew, ofInstance } from './called-service.ts';
 import { instanceEvidence, symptomTexts } from './call-texts.ts';
-import { type Finding, finding, symptomKinds } from './finding.ts';
+import { symptomKinds } from '../../domain/problems/symptom-kinds.ts';
+import { type Finding, finding } from './finding.ts';
 import { bestOutliers, type Dimension, type Outliers, type Search } from './outliers.ts';
 import { judges, type Shown, slowMeasures, type Symptom } from '../call-stats/symptoms.ts';
 

@@ -1,27 +1,13 @@
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { problemKinds, type ProblemKind } from '../../domain/problems/kinds.ts';
+import { symptomsByKind } from '../../domain/problems/symptom-kinds.ts';
 import type * as wire from '../../gen/peer-queries.ts';
 
-/** What explains a finding. The first six explain a symptom of calls. */
-type Cause = 'instance' | 'version' | 'zone' | 'caller' | 'filter' | 'change' | InstanceCause | OutageCause;
+/** What explains a finding. The first five explain a symptom of calls. */
+type Cause = 'instance' | 'version' | 'zone' | 'caller' | 'filter' | InstanceCause | OutageCause;
 type InstanceCause = 'agent' | 'node' | 'crash' | 'refused' | 'status';
 /** Only calls show these outages, since no instance fails or was lost. */
 type OutageCause = 'unregistered' | 'not-callable';
-
-/** The kinds of each symptom of calls. */
-export const symptomKinds = {
-  failed: { service: 'calls-fail', instance: 'instances-fail-calls' },
-  rejected: { service: 'calls-rejected', instance: 'instances-reject-calls' },
-  slow: { service: 'calls-slow', instance: 'instances-slow' },
-} as const;
-
-const symptomsByKind = new Map<string, string>([
-  ...Object.entries(symptomKinds).flatMap(([symptom, kinds]) =>
-    Object.values(kinds).map((kind) => [kind, symptom] as const),
-  ),
-  ['service-down', 'failed'],
-  ['mass-expiry', 'failed'],
-]);
 
 export interface Finding extends wire.Finding {
   /** Its symptom has stopped, so it can stay open but not begin. Only the member that has found it knows that. */
@@ -34,8 +20,12 @@ export interface Finding extends wire.Finding {
 
 export const problemLimits = {
   everyMs: 5_000,
-  /** An ended problem stays listed this long, so that one that comes and goes is a single problem. */
-  endedMs: 15 * 60_000,
+  /** A finding that returns within this time is the same, so that one that comes and goes is a single problem. */
+  returnMs: 15 * 60_000,
+  /** An ended finding stays listed this long, if it is among `pastMax` of those that can no longer return. */
+  endedMs: 24 * 3_600_000,
+  pastMax: 1_000,
+  changesMax: 4,
   findingsMax: 5_000,
   findingBytesMax: 1024 * 1024,
   /** Those that one member reports about itself. */
@@ -65,11 +55,10 @@ const empty = {
   suspectsZone: false,
   suspectsVersion: false,
   lost: false,
-  beganMs: 0,
   cause: '',
   caller: '',
   filter: '',
-  setting: '',
+  changes: [],
   sinceMs: 0,
   endedMs: 0,
   recurrences: 0,
@@ -101,6 +90,11 @@ export function keyOf(of: Finding): string {
 /** Equal for all findings that show or explain one symptom of one service. */
 export function symptomKeyOf({ kind, target }: Finding): string | undefined {
   return symptomsByKind.has(kind) ? `${symptomsByKind.get(kind)} ${target}` : undefined;
+}
+
+/** It has ended so long ago that another sighting begins a new finding. */
+export function isPast({ endedMs }: Finding, nowMs: number): boolean {
+  return endedMs > 0 && nowMs - endedMs >= problemLimits.returnMs;
 }
 
 export function isSymptom(of: Finding): boolean {

@@ -8,7 +8,19 @@ import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
 import { unmatchedTitle } from './call-texts.ts';
 import { dependenciesOf, isSlow, troublesOf } from './dependencies.ts';
-import { type Finding, hasCause, isOutage, isSymptom, keyOf, namesOf, shortName, symptomKeyOf } from './finding.ts';
+import {
+  type Finding,
+  hasCause,
+  isOutage,
+  isPast,
+  isSymptom,
+  keyOf,
+  namesOf,
+  problemLimits,
+  shortName,
+  symptomKeyOf,
+} from './finding.ts';
+import { latestOf } from './recent-changes.ts';
 
 type Group = readonly [Finding, ...Finding[]];
 type Span = Pick<Problem, 'endedMs' | 'recurrences' | 'severity' | 'sinceMs'>;
@@ -61,17 +73,31 @@ const partsMax = 100;
 const respondingServicesMin = 3;
 
 /** The open ones first, then by severity, then the newest first. */
-export function problemsOf(findings: readonly Finding[]): Problem[] {
+export function problemsOf(findings: readonly Finding[], nowMs: number = 0): Problem[] {
   const open = grouped(findings.filter(({ endedMs }) => endedMs === 0));
   const ids = new Set(open.flatMap(({ id, key }) => [id, key]));
-  const ended = grouped(findings.filter(({ endedMs }) => endedMs > 0)).filter(
+  const ended = grouped(findings.filter((each) => each.endedMs > 0 && !isPast(each, nowMs))).filter(
     ({ id, key }) => !ids.has(id) && !ids.has(key),
   );
   const breadth = ({ services }: Problem): number => Number(services.length > 1);
   return [
     ...open.sort((a, b) => rank(a.severity) - rank(b.severity) || breadth(b) - breadth(a) || b.sinceMs - a.sinceMs),
-    ...ended.sort((a, b) => b.endedMs - a.endedMs),
+    ...[...ended, ...pastProblems(findings.filter((each) => isPast(each, nowMs)))].sort(
+      (a, b) => b.endedMs - a.endedMs,
+    ),
   ];
+}
+
+/** Only findings that have ended at about the same time can be one problem. */
+function pastProblems(findings: readonly Finding[]): Problem[] {
+  let beganMs = 0;
+  const episodes = groupBy(
+    findings.toSorted((a, b) => a.endedMs - b.endedMs),
+    ({ endedMs }) => String(endedMs - beganMs < problemLimits.returnMs ? beganMs : (beganMs = endedMs)),
+  );
+  return [...episodes].flatMap(([atMs, own]) =>
+    grouped(own).map((each) => ({ ...each, id: `${each.id} ${atMs}`, key: `${each.key} ${atMs}` })),
+  );
 }
 
 /** What the lists of services and hosts show. */
@@ -167,7 +193,9 @@ function merged(all: readonly [Problem, ...Problem[]]): Problem {
   const { endedMs, recurrences, severity, sinceMs } = spanOf(all);
   // An outage has the counts of the calls itself.
   const evidence = isOutage(first) || last.instances > 0 ? first.evidence : last.evidence;
-  return { ...first, evidence, endedMs, recurrences, severity, sinceMs };
+  const affected = first.affected.map((each) => ({ ...each, severity }));
+  const changes = latestOf(all.flatMap((each) => each.changes));
+  return { ...first, affected, changes, evidence, endedMs, recurrences, severity, sinceMs };
 }
 
 /** The instances that explain one symptom of one service are one problem, even if they have several causes. */
@@ -184,16 +212,12 @@ function problemKeyOf(group: Group): string {
 }
 
 function symptomProblem(of: Finding, dependencies: readonly Finding[]): Problem {
-  const { caller, cause, filter, setting, severity, target } = of;
+  const { caller, cause, changes, filter, severity, target } = of;
   const problem = plainProblem([of], dependencies);
   const who = shortName(caller);
   const [behind] = dependencies;
-  const isUnexplained = cause + setting === '' && behind === undefined && severity !== 'notice';
-  const evidence = [
-    problem.evidence,
-    setting && `the setting ${shortName(setting)} was changed just before`,
-    isUnexplained && 'no instance, version, zone or caller stands out',
-  ];
+  const isUnexplained = cause === '' && changes.length === 0 && behind === undefined && severity !== 'notice';
+  const evidence = [problem.evidence, isUnexplained && 'no instance, version, zone or caller stands out'];
   const next = hasCause(of, 'caller', 'filter')
     ? nextStep(of, "check that caller's requests, credentials, filters and timeouts; see `rollcall map SERVICE`")
     : behind && !of.suspectsVersion && nextStep(dependencies.at(-1) ?? behind, 'see `rollcall problems SERVICE`');
@@ -379,7 +403,17 @@ function common(group: Group): Omit<Problem, 'evidence' | 'id' | 'next' | 'title
   const [first] = group;
   const shared = (field: TextField): string =>
     group.every((each) => each[field] === first[field]) ? first[field] : '';
+  const byService = groupBy(
+    group.filter(({ target }) => target !== ''),
+    ({ target }) => target,
+  );
+  const changes = group.flatMap(({ changes: own, target }) =>
+    own.map(({ text, timeMs }) => ({ timeMs, text: byService.size > 1 ? `${shortName(target)}: ${text}` : text })),
+  );
   return {
+    affected: Array.from(byService, ([service, own]) => ({ service, severity: worstOf(own), silenced: false })),
+    changes: latestOf(changes),
+    silence: undefined,
     kind: first.kind,
     key: problemKeyOf(group),
     subject: {

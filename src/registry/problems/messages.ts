@@ -13,6 +13,7 @@ const max = {
   settings: 100,
   members: 100,
   gaps: 100,
+  changes: problemLimits.changesMax,
   usuals: problemLimits.usualsMax,
   counts: latencyBuckets,
 };

@@ -1,3 +1,4 @@
+import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { descriptionOf } from '../../domain/problems/kinds.ts';
 import type { FindingList } from '../../gen/peer-queries.ts';
 import type { ListProblemsResponse } from '../../gen/responses.ts';
@@ -8,6 +9,7 @@ import { granteeKey } from '../auth/identity.ts';
 import { type Finding, problemLimits } from './finding.ts';
 import { problemsOf, summaryOf } from './grouping.ts';
 import type { ProblemMonitor } from './monitor.ts';
+import { withSilences } from './silences.ts';
 
 type View = Pick<ListProblemsResponse, 'lostHosts' | 'problems' | 'services'>;
 type Source = Pick<ProblemMonitor, 'gaps' | 'list'>;
@@ -19,9 +21,11 @@ const cachedViewsMax = 16;
 export class ProblemList implements ProblemsApi {
   readonly #source: Source;
   readonly #access: Access;
+  readonly #state: () => Registry;
   readonly #views = new WeakMap<FindingList, Map<string, View>>();
 
-  constructor(source: Source, access: Access) {
+  constructor(source: Source, access: Access, state: () => Registry) {
+    this.#state = state;
     this.#source = source;
     this.#access = access;
   }
@@ -51,7 +55,7 @@ export class ProblemList implements ProblemsApi {
     const hasMore = isTruncated || view.problems[problemLimits.listedMax]?.endedMs === 0;
     return {
       ...view,
-      problems: view.problems.slice(0, problemLimits.listedMax),
+      problems: withSilences(view.problems.slice(0, problemLimits.listedMax), this.#state(), computedMs),
       gaps: [...this.#source.gaps, ...(hasMore ? ['there are more problems than the list can hold'] : [])],
       members,
       trend: target === '' && access.sees(caller, '*') ? trend : [],
@@ -65,15 +69,15 @@ export class ProblemList implements ProblemsApi {
     const cached = views.get(key);
     if (cached !== undefined) return cached;
     const findings = list.findings.filter(includes).map(shown);
-    const view = { problems: problemsOf(findings), ...summaryOf(findings) };
+    const view = { problems: problemsOf(findings, list.computedMs), ...summaryOf(findings) };
     if (views.size < cachedViewsMax) this.#views.set(list, views.set(key, view));
     return view;
   }
 
   /** Leaves out the names that this reader may not see. */
   #shown(reader: Caller, of: Finding): Finding {
-    const [access, { caller, fullEvidence, setting, target }] = [this.#access, of];
-    if (caller + fullEvidence + setting === '') return of;
+    const [access, { caller, changes, fullEvidence, target }] = [this.#access, of];
+    if (caller + fullEvidence === '' && changes.length === 0) return of;
     const seesAll = access.sees(reader, '*');
     // The map shows the identities of callers without a name to every reader of their target.
     const isService = /^[^:]+\/[^:]+$/.test(caller);
@@ -81,7 +85,7 @@ export class ProblemList implements ProblemsApi {
       ...of,
       evidence: fullEvidence && (seesAll || access.may(reader, 'admin', target)) ? fullEvidence : of.evidence,
       caller: !isService || access.sees(reader, caller) ? caller : '',
-      setting: setting && (access.enforcement !== 'on' || access.may(reader, 'read', setting, 'key')) ? setting : '',
+      changes: changes.filter(({ setting }) => setting === '' || access.seesKey(reader, setting)),
     };
   }
 

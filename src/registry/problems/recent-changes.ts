@@ -1,94 +1,79 @@
-// What has happened to a service just before a symptom began.
-import { formatAge } from '../../base/text/duration.ts';
-import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
-import type { Registry } from '../../core/state-machine/interfaces.ts';
-import { configKeysIn, configTableName } from '../../core/state-machine/tables/config-table.ts';
-import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
-import { policyOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
+// What has happened to a service just before a problem began.
+import { metaOf, specOf, storedConditionOf, versionAndZoneOf } from '../../core/state-machine/codecs/view-codec.ts';
+import type { Registry, ServiceName } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
-import type { CalledService } from './called-service.ts';
-import { type Finding, namesOf, shortened } from './finding.ts';
+import { isCrash } from '../../domain/released-texts.ts';
+import { serviceChangeText } from '../../format/change-text.ts';
+import type { RecentChange } from '../../gen/peer-queries.ts';
+import { aspectOf, serviceChanges } from '../api/registry/service-changes.ts';
+import { type Finding, keyOf, namesOf, problemLimits, shortened } from './finding.ts';
 
-interface Change {
-  readonly atMs: number;
-  readonly text?: string;
-  readonly setting?: string;
+const examinedMax = 200;
+
+/**
+ * Adds the latest changes of a service to one new finding of each kind. An open finding keeps those that it began with.
+ *
+ * @param open Its findings that are listed and have not ended.
+ */
+export function withChanges(
+  found: readonly Finding[],
+  open: readonly Finding[],
+  state: Registry,
+  nowMs: number,
+): Finding[] {
+  const [listed, kinds] = [new Set(open.map(keyOf)), new Set<string>()];
+  let changes: readonly RecentChange[] | undefined;
+  return found.map((each) => {
+    if (each.severity === 'notice' || listed.has(keyOf(each)) || kinds.has(each.kind)) return each;
+    kinds.add(each.kind);
+    changes ??= changesSince(nowMs - thresholds.changedMs, state, namesOf(each.target));
+    return { ...each, changes };
+  });
 }
 
-export interface Circumstances {
-  readonly state: Registry;
-  /** The service's other findings. */
-  readonly others: readonly Finding[];
-  readonly hasDepartures: boolean;
-  /** When a long-lived instance was last deregistered. */
-  readonly removedMs: number | undefined;
+/** The latest of each text, the latest first. */
+export function latestOf<Change extends Pick<RecentChange, 'text' | 'timeMs'>>(all: readonly Change[]): Change[] {
+  const byText = new Map(all.toSorted((a, b) => a.timeMs - b.timeMs).map((each) => [each.text, each]));
+  return [...byText.values()].sort((a, b) => b.timeMs - a.timeMs).slice(0, problemLimits.changesMax);
 }
 
-const examinedMax = 100;
-
-/** Adds the last change to a symptom. If no part of the calls stands out, that or a lost instance is its cause. */
-export function withRecentChange(
-  symptom: Finding,
-  service: CalledService,
-  { hasDepartures, others, removedMs, state }: Circumstances,
-): Finding {
-  // The first start of a service is no change.
-  const isDeployed = hasDepartures || service.tally.versions.filter(({ version }) => version !== '').length > 1;
-  const open = service.listed.find(({ kind }) => kind === symptom.kind);
-  const beganMs = open?.beganMs || service.nowMs;
-  const [change] = [
-    ...(isDeployed ? startsOf(service) : []),
-    ...changesOf(service, state),
-    { atMs: removedMs ?? 0, text: 'an instance was deregistered' },
-  ]
-    .filter(({ atMs }) => atMs <= beganMs && beganMs - atMs <= thresholds.changedMs)
-    .sort((a, b) => b.atMs - a.atMs);
-  const lost =
-    symptom.cause === ''
-      ? others.find(({ kind }) => kind === 'instances-flap' || kind === 'instances-down')
-      : undefined;
-  const evidence = [
-    symptom.evidence,
-    lost && `instance ${lost.instance}: ${lost.evidence}`,
-    change?.text && `${change.text} ${formatAge(beganMs - change.atMs)} before`,
-  ];
-  return {
-    ...symptom,
-    beganMs,
-    cause: symptom.cause || (lost ? 'instance' : change?.text ? 'change' : ''),
-    setting: change?.setting ?? '',
-    evidence: shortened(evidence.filter(Boolean).join('; ')),
-  };
+function changesSince(sinceMs: number, state: Registry, name: ServiceName): RecentChange[] {
+  const own = serviceChanges(state, name)
+    .filter(({ timeMs }) => timeMs >= sinceMs)
+    .map((each) => ({
+      timeMs: each.timeMs,
+      text: shortened(`${serviceChangeText(each)}, by ${each.identity}`),
+      setting: each.key && `${each.namespace}/${each.key}`,
+    }));
+  const ofInstances = [...instanceChanges(sinceMs, state, name)].filter(({ timeMs }) => timeMs >= sinceMs);
+  return latestOf([...own, ...ofInstances.map((each) => ({ setting: '', ...each }))]);
 }
 
-function* startsOf({ tally, viewOf }: CalledService): Generator<Change> {
-  for (const { instances, version } of tally.versions) {
-    const startsMs = instances.slice(0, examinedMax).flatMap(({ id }) => {
-      const view = viewOf(id);
-      return view === undefined ? [] : metaOf(view).createTimeMs;
-    });
-    yield {
-      atMs: Math.min(...startsMs),
-      text: version ? `version ${version} was started` : 'its instances were started',
-    };
-  }
-}
-
-function* changesOf({ target }: CalledService, state: Registry): Generator<Change> {
-  const names = namesOf(target);
-  const { namespace, service } = names;
-  for (const kind of ['route', 'callers', 'tls'] as const) {
-    const atMs = policyOf(state.table(policyTableName), kind, names)?.timeMs ?? 0;
-    yield {
-      atMs,
-      text: `its ${kind === 'callers' ? 'rule for callers' : kind === 'tls' ? 'TLS policy' : kind} was changed`,
-    };
-  }
-  for (const { timeMs } of drainsOf(state.table(drainTableName), namespace, service))
-    yield { atMs: timeMs, text: 'instances were drained' };
+function* instanceChanges(
+  sinceMs: number,
+  state: Registry,
+  { namespace, service }: ServiceName,
+): Generator<Omit<RecentChange, 'setting'>> {
+  const views = [...state.views(namespace, service, '', examinedMax, Infinity).views];
   let left = examinedMax;
-  for (const { hold, key, timeMs } of configKeysIn(state.table(configTableName), namespace, `${service}/`, '')) {
-    if (left-- === 0) break;
-    if (!hold?.leaseId) yield { atMs: timeMs, setting: `${namespace}/${key}` };
+  for (const event of state.latestChanges(namespace, service, Infinity)) {
+    const timeMs = event.by?.wallMs ?? 0;
+    if (timeMs < sinceMs || left-- === 0) break;
+    if (event.before !== undefined) views.push(event.before);
+    if (event.kind === 'delete' && event.cause !== 'lease-expired' && !isCrash(event.reason))
+      yield { timeMs, text: 'an instance was deregistered' };
+    if (event.kind === 'put' && aspectOf(event) === 'drain')
+      yield { timeMs, text: storedConditionOf(event.view)?.drain ? 'instances were drained' : 'a drain ended' };
   }
+  const startsMs = new Map<string, number>();
+  for (const view of views) {
+    const { version } = versionAndZoneOf(specOf(view));
+    startsMs.set(version, Math.min(metaOf(view).createTimeMs, startsMs.get(version) ?? Infinity));
+  }
+  // The first start of a service is no change.
+  for (const [version, timeMs] of [...startsMs].sort((a, b) => a[1] - b[1]).slice(1))
+    yield {
+      timeMs,
+      text: shortened(version ? `version ${version} was started` : 'instances without a version were started'),
+    };
 }

@@ -7,11 +7,11 @@ import { serviceTarget } from '../auth/permissions.ts';
 import type { ClusterCalls, ServiceTally } from '../call-stats/recent-calls.ts';
 import { callFindings } from './call-findings.ts';
 import { type CalledService } from './called-service.ts';
-import { type Finding, isSymptom, namesOf, problemLimits } from './finding.ts';
+import { type Finding, isSymptom, namesOf, problemLimits, shortened } from './finding.ts';
 import type { InstanceEvents } from './instance-events.ts';
 import { busyFindings, idleFindings, strayFindings } from './load-findings.ts';
 import { pageMax, withSuspects } from './placement.ts';
-import { type Circumstances, withRecentChange } from './recent-changes.ts';
+import { withChanges } from './recent-changes.ts';
 import { inspectService } from './service-findings.ts';
 import { failsTooOften } from '../call-stats/symptoms.ts';
 import { UsualCalls } from './usual-calls.ts';
@@ -79,20 +79,17 @@ export class ServiceScan {
       if (open.size < problemLimits.collectedMax && (own?.isUnsettled || found.length > 0)) open.add(target);
       if (tally !== undefined) {
         const called = this.#called(target, tally, openBy.get(target) ?? [], nowMs);
-        const others = own?.findings ?? [];
-        const removedMs = removals.get(target)?.[0]?.atMs;
-        found.push(
-          ...this.#ofCalls(called, { others, removedMs, state: state(), hasDepartures: departures.has(target) }),
-        );
+        found.push(...this.#ofCalls(called, own?.findings ?? []));
         const explained = new Set(found.map(({ instance }) => instance));
         found.push(...(yield* idleFindings(state, called)).filter(({ instance }) => !explained.has(instance)));
       }
-      collected.add(found.filter(({ instance }) => instance === ''));
+      const all = withChanges(found, openBy.get(target) ?? [], state(), nowMs);
+      collected.add(all.filter(({ instance }) => instance === ''));
       collected.add(
         yield* withSuspects(
           state,
           target,
-          found.filter(({ instance }) => instance !== ''),
+          all.filter(({ instance }) => instance !== ''),
         ),
       );
     }
@@ -101,9 +98,17 @@ export class ServiceScan {
     return collected;
   }
 
-  #ofCalls(called: CalledService, circumstances: Circumstances): Finding[] {
+  #ofCalls(called: CalledService, others: readonly Finding[]): Finding[] {
+    const lost = others.find(({ kind }) => kind === 'instances-flap' || kind === 'instances-down');
+    // If no part of the calls stands out, a lost instance is the likeliest cause.
     const found = callFindings(called).map((each) =>
-      isSymptom(each) ? withRecentChange(each, called, circumstances) : each,
+      lost && isSymptom(each) && each.cause === ''
+        ? {
+            ...each,
+            cause: 'instance',
+            evidence: shortened(`${each.evidence}; instance ${lost.instance}: ${lost.evidence}`),
+          }
+        : each,
     );
     const isUnusual = found.some((each) => each.isUnusual);
     this.usual.learn(called.target, called.tally, isUnusual, called.nowMs);

@@ -1,6 +1,6 @@
 import { groupBy } from '../../base/group-by.ts';
 import { descriptionOf } from '../../domain/problems/kinds.ts';
-import { type Finding, keyOf, namesOf, problemLimits } from './finding.ts';
+import { type Finding, isPast, keyOf, namesOf, problemLimits } from './finding.ts';
 
 /** Follows findings from their first sighting until some time after their end. */
 export class Tracker {
@@ -17,10 +17,7 @@ export class Tracker {
     isKnown: (open: Finding) => boolean,
     nowMs: number,
   ): Finding[] {
-    const all = new Map<string, Finding>();
-    for (const each of listed) {
-      if (each.endedMs === 0 || nowMs - each.endedMs < problemLimits.endedMs) all.set(keyOf(each), each);
-    }
+    const all = new Map(listed.filter((each) => !isPast(each, nowMs)).map((each) => [keyOf(each), each]));
     const current = new Map(found.map((each) => [keyOf(each), each]));
     const pending = new Map<string, number>();
     for (const [key, each] of current) {
@@ -30,15 +27,18 @@ export class Tracker {
       const mayBegin = !each.hasStopped && nowMs - seenMs >= seconds * 1_000;
       if (known?.endedMs !== 0 && !mayBegin) pending.set(key, seenMs);
       else if (known === undefined) all.set(key, { ...each, sinceMs: each.sinceMs || seenMs });
-      else
-        all.set(key, { ...each, sinceMs: known.sinceMs, recurrences: known.recurrences + Number(known.endedMs > 0) });
+      else {
+        const changes = each.changes.length > 0 ? each.changes : known.changes;
+        const recurrences = known.recurrences + Number(known.endedMs > 0);
+        all.set(key, { ...each, changes, recurrences, sinceMs: known.sinceMs });
+      }
     }
     for (const [key, each] of all) {
       if (each.endedMs > 0 || current.has(key) || !isKnown(each)) continue;
       all.set(key, { ...each, endedMs: nowMs });
     }
     this.#pending = pending;
-    return [...all.values()];
+    return [...all.values(), ...pastOf(listed, nowMs)];
   }
 
   /** Whether a finding has been seen that has not lasted long enough to be listed. */
@@ -50,6 +50,15 @@ export class Tracker {
   reset(): void {
     this.#pending.clear();
   }
+}
+
+/** Those that are worth a look next morning. Single instances are left out before services, and old ones before new. */
+function pastOf(listed: readonly Finding[], nowMs: number): Finding[] {
+  const isDetail = ({ instance }: Finding): number => Number(instance !== '');
+  return listed
+    .filter((each) => isPast(each, nowMs) && each.severity !== 'notice' && nowMs - each.endedMs < problemLimits.endedMs)
+    .sort((a, b) => isDetail(a) - isDetail(b) || b.endedMs - a.endedMs)
+    .slice(0, problemLimits.pastMax);
 }
 
 /** Numbers, tags and length prefixes. */
@@ -65,8 +74,10 @@ export function mostImportant(all: readonly Finding[], countMax: number): Findin
   );
   let bytes = 0;
   const fits = (each: Finding): boolean => {
-    const texts = Object.values(each).filter((value) => typeof value === 'string');
-    bytes += overheadBytes + Buffer.byteLength(texts.join(''));
+    for (const part of [each, ...each.changes]) {
+      const texts = Object.values(part).filter((value) => typeof value === 'string');
+      bytes += overheadBytes + Buffer.byteLength(texts.join(''));
+    }
     return bytes <= problemLimits.findingBytesMax;
   };
   return [...byNamespace.values()]

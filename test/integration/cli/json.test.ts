@@ -30,7 +30,8 @@ describe('the error reasons in docs/reference/json.md', () => {
 
 describe('JSON output', () => {
   // dev.test.ts and watch-command.test.ts in test/e2e/cli validate these two, which need a process.
-  const seen = new Set<string>(['rollcall.dev.v1', 'rollcall.present.v1']);
+  // The third is the input of a command, which test/integration/notify validates.
+  const seen = new Set<string>(['rollcall.dev.v1', 'rollcall.present.v1', 'rollcall.notification.v1']);
 
   /** Parses each line as a document, and validates it strictly against its schema. */
   function documents(text: string, name: JsonDocumentName): readonly Readonly<Record<string, unknown>>[] {
@@ -162,6 +163,7 @@ describe('JSON output', () => {
     await cluster.clock.advanceUntil(async () => expect((await client.problems()).computedMs).toBeGreaterThan(0));
     // Its exit code depends on what the other tests have left.
     expect(documents((await cli('problems')).stdout, 'rollcall.problems.v1')).toHaveLength(1);
+    await printed('rollcall.silences.v1', 'problems', '--zone', 'z', '--silence', '1h', '--reason', 'known');
     const onHost = ['--endpoint', 'main=http://127.0.0.1:1', '--meta', 'rollcall-host=json', '--persistent'];
     await printed('rollcall.register.v1', 'register', 'hosted', '--id', 'a', ...onHost);
     await printed('rollcall.hosts.v1', 'hosts');

@@ -19,7 +19,7 @@ it.each([
   await call('Drain', { service: 'web', selector: { id: 'web-4' } });
   await pass(45, usual);
   expect([open(), list().problems.length]).toEqual([[], 1]);
-  skipHours(1);
+  skipHours(25);
   await pass(10);
   expect(list()).toMatchObject({ problems: [], gaps: [] });
 });
@@ -109,7 +109,8 @@ it('names a caller, its filter and a setting only to those who may read them', a
   await pass(20, { 'web-1': { version: '1.0.0' }, '': { errors: 20, version: '', reason: 'noInstance' } });
   const [all] = list().problems;
   expect(all?.title).toBe('checkout finds no instance of web that matches ^2.0.0');
-  expect(all?.evidence).toMatch(/\(no instance \d+\); the setting web\/pool was changed/);
+  expect(all?.evidence).toMatch(/\(no instance \d+\)$/);
+  expect(all?.changes).toMatchObject([{ text: 'setting web/pool changed, by root' }]);
   const { problems } = list({ actor: 'token:team' });
   expect(problems).toMatchObject([{ severity: 'critical', key: all?.key }]);
   expect(JSON.stringify(problems)).not.toMatch(/checkout|pool/);
@@ -172,9 +173,7 @@ it('says that a failing service has just been scaled down', async () => {
   await register('web-1 web-2');
   await call('Deregister', { key: { service: 'web', id: 'web-2' } });
   await pass(20, { 'web-1': { errors: 10 } });
-  expect(list().problems).toMatchObject([
-    { evidence: expect.stringMatching(/an instance was deregistered \d+s before$/) },
-  ]);
+  expect(list().problems).toMatchObject([{ changes: [{ text: 'an instance was deregistered' }] }]);
 });
 
 it('gives a new version a minute to become quick', async () => {

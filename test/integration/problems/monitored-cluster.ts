@@ -46,7 +46,7 @@ async function startMonitors(options: ConsulClusterOptions) {
       onError: (error) => errors.push(error),
     });
     monitor.start();
-    lists.set(id, new ProblemList(monitor, servicesOf(id).access.rules));
+    lists.set(id, new ProblemList(monitor, servicesOf(id).access.rules, () => cluster.replica(id).state));
   }
   onTestFinished(async () => {
     await cluster.stop();

@@ -282,3 +282,54 @@ it('says that other versions get the calls of a route only if fail-open cannot k
   await pass(130);
   expect(problem()).toContain('fail-open can keep those calls');
 });
+
+it('names the setting before an outage, to its readers, and keeps each outage for a day', async () => {
+  const { call, cluster, list, pass, register, skipHours } = await monitoredCluster();
+  await cluster.enforce({ team: ['read service default/web'] });
+  for (const key of ['web/pool', 'web/port']) {
+    await call('ConfigPut', { key, value: Buffer.from('0') });
+    await register('web-1', {}, 5_000);
+    await pass(40);
+    await register('web-1');
+    await pass(20);
+    skipHours(8);
+    await pass(10);
+  }
+  const target = 'default/web';
+  expect(list({ target }).problems).toMatchObject(
+    ['port', 'pool'].map((key) => ({
+      kind: 'service-down',
+      changes: [{ text: `setting web/${key} changed, by root` }],
+    })),
+  );
+  expect(list({ actor: 'token:team', target }).problems).toMatchObject([{ changes: [] }, { changes: [] }]);
+  const apis = cluster.services.get(cluster.follower);
+  const request = { namespace: 'default', service: 'web', id: '', minRevision: 0, pageSize: 0, beforeRevision: 0 };
+  const timeline = (actor: string) =>
+    apis?.registry.listChanges({ ...request, consistency: 'stale', timeline: true }, { actor, origin: '' });
+  expect((await timeline('root'))?.serviceChanges).toHaveLength(2);
+  expect((await timeline('token:team'))?.serviceChanges).toEqual([]);
+  skipHours(9);
+  await pass(10);
+  expect(list({ target }).problems).toHaveLength(1);
+});
+
+it('marks a problem of several services as silenced once all of them are, until the silence ends', async () => {
+  const { call, cluster, list, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 cart-1 web-2 cart-2', { locality: { zone: 'a' } });
+  await register('web-3 web-4 cart-3 cart-4', { locality: { zone: 'b' }, status: down });
+  skipHours(1);
+  await pass(30);
+  const value = Buffer.from(new Date(cluster.clock.wallMs() + 3_600_000).toISOString());
+  const silence = async (key: string) => {
+    await call('ConfigPut', { namespace: 'rollcall-silences', key, value, reason: 'known' });
+    await pass(5);
+    const [{ affected = [], silence: whole } = {}] = list().problems;
+    return [affected.flatMap(({ service, silenced }) => (silenced ? service : [])), whole?.reason];
+  };
+  expect(await silence('service/default/cart/calls-slow')).toEqual([[], undefined]);
+  expect(await silence('service/default/web')).toEqual([['default/web'], undefined]);
+  expect(await silence('zone/b')).toEqual([['default/cart', 'default/web'], 'known']);
+  skipHours(1);
+  expect(await silence('zone/a')).toEqual([[], undefined]);
+});

@@ -103,7 +103,14 @@ export class EdgeRegistry implements RegistryApi {
   }
 
   async listChanges(): Promise<ListChangesResponse> {
-    return { header: this.header(), changes: [], nextBeforeRevision: 7, compactedRevision: 0, oldestTimeMs: 0 };
+    return {
+      header: this.header(),
+      changes: [],
+      serviceChanges: [],
+      nextBeforeRevision: 7,
+      compactedRevision: 0,
+      oldestTimeMs: 0,
+    };
   }
 
   async deregister(request: DeregisterRequest): Promise<DeregisterResponse> {

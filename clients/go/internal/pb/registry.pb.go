@@ -4250,6 +4250,7 @@ type ListChangesRequest struct {
 	MinRevision    uint64                 `protobuf:"varint,5,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
 	PageSize       uint32                 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	BeforeRevision uint64                 `protobuf:"varint,7,opt,name=before_revision,json=beforeRevision,proto3" json:"before_revision,omitempty"`
+	Timeline       bool                   `protobuf:"varint,8,opt,name=timeline,proto3" json:"timeline,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -4333,6 +4334,13 @@ func (x *ListChangesRequest) GetBeforeRevision() uint64 {
 	return 0
 }
 
+func (x *ListChangesRequest) GetTimeline() bool {
+	if x != nil {
+		return x.Timeline
+	}
+	return false
+}
+
 type Change struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Revision        uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -4346,6 +4354,7 @@ type Change struct {
 	Identity        string                 `protobuf:"bytes,9,opt,name=identity,proto3" json:"identity,omitempty"`
 	Origin          string                 `protobuf:"bytes,10,opt,name=origin,proto3" json:"origin,omitempty"`
 	RemovedInstance *InstanceView          `protobuf:"bytes,11,opt,name=removed_instance,json=removedInstance,proto3" json:"removed_instance,omitempty"`
+	Aspect          string                 `protobuf:"bytes,12,opt,name=aspect,proto3" json:"aspect,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4457,6 +4466,137 @@ func (x *Change) GetRemovedInstance() *InstanceView {
 	return nil
 }
 
+func (x *Change) GetAspect() string {
+	if x != nil {
+		return x.Aspect
+	}
+	return ""
+}
+
+type ServiceChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	Key           string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
+	Removed       bool                   `protobuf:"varint,6,opt,name=removed,proto3" json:"removed,omitempty"`
+	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`
+	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	TimeMs        uint64                 `protobuf:"varint,9,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Identity      string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`
+	Origin        string                 `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceChange) Reset() {
+	*x = ServiceChange{}
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceChange) ProtoMessage() {}
+
+func (x *ServiceChange) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
+func (*ServiceChange) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *ServiceChange) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ServiceChange) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+func (x *ServiceChange) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetTimeMs() uint64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ServiceChange) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *ServiceChange) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
 type ListChangesResponse struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Header             *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4464,13 +4604,14 @@ type ListChangesResponse struct {
 	NextBeforeRevision uint64                 `protobuf:"varint,3,opt,name=next_before_revision,json=nextBeforeRevision,proto3" json:"next_before_revision,omitempty"`
 	CompactedRevision  uint64                 `protobuf:"varint,4,opt,name=compacted_revision,json=compactedRevision,proto3" json:"compacted_revision,omitempty"`
 	OldestTimeMs       uint64                 `protobuf:"varint,5,opt,name=oldest_time_ms,json=oldestTimeMs,proto3" json:"oldest_time_ms,omitempty"`
+	ServiceChanges     []*ServiceChange       `protobuf:"bytes,6,rep,name=service_changes,json=serviceChanges,proto3" json:"service_changes,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4482,7 +4623,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[54]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4495,7 +4636,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{54}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListChangesResponse) GetHeader() *ResponseHeader {
@@ -4533,6 +4674,13 @@ func (x *ListChangesResponse) GetOldestTimeMs() uint64 {
 	return 0
 }
 
+func (x *ListChangesResponse) GetServiceChanges() []*ServiceChange {
+	if x != nil {
+		return x.ServiceChanges
+	}
+	return nil
+}
+
 type RestoreInstancesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Removals      []*InstanceRemoval     `protobuf:"bytes,1,rep,name=removals,proto3" json:"removals,omitempty"`
@@ -4544,7 +4692,7 @@ type RestoreInstancesRequest struct {
 
 func (x *RestoreInstancesRequest) Reset() {
 	*x = RestoreInstancesRequest{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4556,7 +4704,7 @@ func (x *RestoreInstancesRequest) String() string {
 func (*RestoreInstancesRequest) ProtoMessage() {}
 
 func (x *RestoreInstancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[55]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4569,7 +4717,7 @@ func (x *RestoreInstancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreInstancesRequest.ProtoReflect.Descriptor instead.
 func (*RestoreInstancesRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{55}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RestoreInstancesRequest) GetRemovals() []*InstanceRemoval {
@@ -4603,7 +4751,7 @@ type InstanceRemoval struct {
 
 func (x *InstanceRemoval) Reset() {
 	*x = InstanceRemoval{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4615,7 +4763,7 @@ func (x *InstanceRemoval) String() string {
 func (*InstanceRemoval) ProtoMessage() {}
 
 func (x *InstanceRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[56]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4628,7 +4776,7 @@ func (x *InstanceRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceRemoval.ProtoReflect.Descriptor instead.
 func (*InstanceRemoval) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{56}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *InstanceRemoval) GetKey() *InstanceKey {
@@ -4655,7 +4803,7 @@ type RestoreResult struct {
 
 func (x *RestoreResult) Reset() {
 	*x = RestoreResult{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4815,7 @@ func (x *RestoreResult) String() string {
 func (*RestoreResult) ProtoMessage() {}
 
 func (x *RestoreResult) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[57]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4828,7 @@ func (x *RestoreResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResult.ProtoReflect.Descriptor instead.
 func (*RestoreResult) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{57}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RestoreResult) GetOutcome() RestoreOutcome {
@@ -4707,7 +4855,7 @@ type RestoreInstancesResponse struct {
 
 func (x *RestoreInstancesResponse) Reset() {
 	*x = RestoreInstancesResponse{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4867,7 @@ func (x *RestoreInstancesResponse) String() string {
 func (*RestoreInstancesResponse) ProtoMessage() {}
 
 func (x *RestoreInstancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[58]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4880,7 @@ func (x *RestoreInstancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreInstancesResponse.ProtoReflect.Descriptor instead.
 func (*RestoreInstancesResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{58}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RestoreInstancesResponse) GetHeader() *ResponseHeader {
@@ -4763,7 +4911,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4923,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[59]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4936,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{59}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WatchRequest) GetRequest() isWatchRequest_Request {
@@ -4869,7 +5017,7 @@ type WatchCreate struct {
 
 func (x *WatchCreate) Reset() {
 	*x = WatchCreate{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +5029,7 @@ func (x *WatchCreate) String() string {
 func (*WatchCreate) ProtoMessage() {}
 
 func (x *WatchCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[60]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5042,7 @@ func (x *WatchCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCreate.ProtoReflect.Descriptor instead.
 func (*WatchCreate) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{60}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WatchCreate) GetWatchId() uint64 {
@@ -5004,7 +5152,7 @@ type WatchCancel struct {
 
 func (x *WatchCancel) Reset() {
 	*x = WatchCancel{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5016,7 +5164,7 @@ func (x *WatchCancel) String() string {
 func (*WatchCancel) ProtoMessage() {}
 
 func (x *WatchCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[61]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5029,7 +5177,7 @@ func (x *WatchCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCancel.ProtoReflect.Descriptor instead.
 func (*WatchCancel) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{61}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WatchCancel) GetWatchId() uint64 {
@@ -5049,7 +5197,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[62]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5209,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[62]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5222,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{62}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WatchAck) GetWatchId() uint64 {
@@ -5106,7 +5254,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[63]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5118,7 +5266,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[63]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5131,7 +5279,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{63}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WatchEvent) GetKind() WatchEventKind {
@@ -5203,7 +5351,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[64]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5215,7 +5363,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rollcall_goclient_registry_proto_msgTypes[64]
+	mi := &file_rollcall_goclient_registry_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5376,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{64}
+	return file_rollcall_goclient_registry_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WatchResponse) GetWatchId() uint64 {
@@ -5596,7 +5744,7 @@ const file_rollcall_goclient_registry_proto_rawDesc = "" +
 	"namespaces\x18\x02 \x03(\v2#.rollcall.goclient.NamespaceSummaryR\n" +
 	"namespaces\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12%\n" +
-	"\x0efirst_revision\x18\x04 \x01(\x04R\rfirstRevision\"\x87\x02\n" +
+	"\x0efirst_revision\x18\x04 \x01(\x04R\rfirstRevision\"\xa3\x02\n" +
 	"\x12ListChangesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x0e\n" +
@@ -5604,7 +5752,8 @@ const file_rollcall_goclient_registry_proto_rawDesc = "" +
 	"\vconsistency\x18\x04 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12!\n" +
 	"\fmin_revision\x18\x05 \x01(\x04R\vminRevision\x12\x1b\n" +
 	"\tpage_size\x18\x06 \x01(\rR\bpageSize\x12'\n" +
-	"\x0fbefore_revision\x18\a \x01(\x04R\x0ebeforeRevision\"\xd0\x03\n" +
+	"\x0fbefore_revision\x18\a \x01(\x04R\x0ebeforeRevision\x12\x1a\n" +
+	"\btimeline\x18\b \x01(\bR\btimeline\"\xe8\x03\n" +
 	"\x06Change\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x121\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1d.rollcall.goclient.ChangeKindR\x04kind\x120\n" +
@@ -5617,13 +5766,28 @@ const file_rollcall_goclient_registry_proto_rawDesc = "" +
 	"\bidentity\x18\t \x01(\tR\bidentity\x12\x16\n" +
 	"\x06origin\x18\n" +
 	" \x01(\tR\x06origin\x12J\n" +
-	"\x10removed_instance\x18\v \x01(\v2\x1f.rollcall.goclient.InstanceViewR\x0fremovedInstance\"\x8c\x02\n" +
+	"\x10removed_instance\x18\v \x01(\v2\x1f.rollcall.goclient.InstanceViewR\x0fremovedInstance\x12\x16\n" +
+	"\x06aspect\x18\f \x01(\tR\x06aspect\"\xa0\x02\n" +
+	"\rServiceChange\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12\x18\n" +
+	"\aremoved\x18\x06 \x01(\bR\aremoved\x12\x16\n" +
+	"\x06detail\x18\a \x01(\tR\x06detail\x12\x16\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x12\x17\n" +
+	"\atime_ms\x18\t \x01(\x04R\x06timeMs\x12\x1a\n" +
+	"\bidentity\x18\n" +
+	" \x01(\tR\bidentity\x12\x16\n" +
+	"\x06origin\x18\v \x01(\tR\x06origin\"\xd7\x02\n" +
 	"\x13ListChangesResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.rollcall.goclient.ChangeR\achanges\x120\n" +
 	"\x14next_before_revision\x18\x03 \x01(\x04R\x12nextBeforeRevision\x12-\n" +
 	"\x12compacted_revision\x18\x04 \x01(\x04R\x11compactedRevision\x12$\n" +
-	"\x0eoldest_time_ms\x18\x05 \x01(\x04R\foldestTimeMs\"\x8a\x01\n" +
+	"\x0eoldest_time_ms\x18\x05 \x01(\x04R\foldestTimeMs\x12I\n" +
+	"\x0fservice_changes\x18\x06 \x03(\v2 .rollcall.goclient.ServiceChangeR\x0eserviceChanges\"\x8a\x01\n" +
 	"\x17RestoreInstancesRequest\x12>\n" +
 	"\bremovals\x18\x01 \x03(\v2\".rollcall.goclient.InstanceRemovalR\bremovals\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x16\n" +
@@ -5789,7 +5953,7 @@ func file_rollcall_goclient_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_rollcall_goclient_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_rollcall_goclient_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_rollcall_goclient_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_rollcall_goclient_registry_proto_goTypes = []any{
 	(Consistency)(0),                 // 0: rollcall.goclient.Consistency
 	(BatchRegisterStatus)(0),         // 1: rollcall.goclient.BatchRegisterStatus
@@ -5857,38 +6021,39 @@ var file_rollcall_goclient_registry_proto_goTypes = []any{
 	(*ListNamespacesResponse)(nil),   // 63: rollcall.goclient.ListNamespacesResponse
 	(*ListChangesRequest)(nil),       // 64: rollcall.goclient.ListChangesRequest
 	(*Change)(nil),                   // 65: rollcall.goclient.Change
-	(*ListChangesResponse)(nil),      // 66: rollcall.goclient.ListChangesResponse
-	(*RestoreInstancesRequest)(nil),  // 67: rollcall.goclient.RestoreInstancesRequest
-	(*InstanceRemoval)(nil),          // 68: rollcall.goclient.InstanceRemoval
-	(*RestoreResult)(nil),            // 69: rollcall.goclient.RestoreResult
-	(*RestoreInstancesResponse)(nil), // 70: rollcall.goclient.RestoreInstancesResponse
-	(*WatchRequest)(nil),             // 71: rollcall.goclient.WatchRequest
-	(*WatchCreate)(nil),              // 72: rollcall.goclient.WatchCreate
-	(*WatchCancel)(nil),              // 73: rollcall.goclient.WatchCancel
-	(*WatchAck)(nil),                 // 74: rollcall.goclient.WatchAck
-	(*WatchEvent)(nil),               // 75: rollcall.goclient.WatchEvent
-	(*WatchResponse)(nil),            // 76: rollcall.goclient.WatchResponse
-	(*InstanceSpec)(nil),             // 77: rollcall.goclient.InstanceSpec
-	(*InstanceKey)(nil),              // 78: rollcall.goclient.InstanceKey
-	(InstanceStatus)(0),              // 79: rollcall.goclient.InstanceStatus
-	(*InstanceView)(nil),             // 80: rollcall.goclient.InstanceView
+	(*ServiceChange)(nil),            // 66: rollcall.goclient.ServiceChange
+	(*ListChangesResponse)(nil),      // 67: rollcall.goclient.ListChangesResponse
+	(*RestoreInstancesRequest)(nil),  // 68: rollcall.goclient.RestoreInstancesRequest
+	(*InstanceRemoval)(nil),          // 69: rollcall.goclient.InstanceRemoval
+	(*RestoreResult)(nil),            // 70: rollcall.goclient.RestoreResult
+	(*RestoreInstancesResponse)(nil), // 71: rollcall.goclient.RestoreInstancesResponse
+	(*WatchRequest)(nil),             // 72: rollcall.goclient.WatchRequest
+	(*WatchCreate)(nil),              // 73: rollcall.goclient.WatchCreate
+	(*WatchCancel)(nil),              // 74: rollcall.goclient.WatchCancel
+	(*WatchAck)(nil),                 // 75: rollcall.goclient.WatchAck
+	(*WatchEvent)(nil),               // 76: rollcall.goclient.WatchEvent
+	(*WatchResponse)(nil),            // 77: rollcall.goclient.WatchResponse
+	(*InstanceSpec)(nil),             // 78: rollcall.goclient.InstanceSpec
+	(*InstanceKey)(nil),              // 79: rollcall.goclient.InstanceKey
+	(InstanceStatus)(0),              // 80: rollcall.goclient.InstanceStatus
+	(*InstanceView)(nil),             // 81: rollcall.goclient.InstanceView
 }
 var file_rollcall_goclient_registry_proto_depIdxs = []int32{
 	0,   // 0: rollcall.goclient.ResponseHeader.consistency:type_name -> rollcall.goclient.Consistency
-	77,  // 1: rollcall.goclient.RegisterRequest.instance:type_name -> rollcall.goclient.InstanceSpec
+	78,  // 1: rollcall.goclient.RegisterRequest.instance:type_name -> rollcall.goclient.InstanceSpec
 	12,  // 2: rollcall.goclient.RegisterResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	77,  // 3: rollcall.goclient.RegisterResponse.instance:type_name -> rollcall.goclient.InstanceSpec
+	78,  // 3: rollcall.goclient.RegisterResponse.instance:type_name -> rollcall.goclient.InstanceSpec
 	16,  // 4: rollcall.goclient.BatchRegisterRequest.items:type_name -> rollcall.goclient.BatchRegisterItem
-	77,  // 5: rollcall.goclient.BatchRegisterItem.instance:type_name -> rollcall.goclient.InstanceSpec
+	78,  // 5: rollcall.goclient.BatchRegisterItem.instance:type_name -> rollcall.goclient.InstanceSpec
 	12,  // 6: rollcall.goclient.BatchRegisterResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	18,  // 7: rollcall.goclient.BatchRegisterResponse.results:type_name -> rollcall.goclient.BatchRegisterResult
 	1,   // 8: rollcall.goclient.BatchRegisterResult.status:type_name -> rollcall.goclient.BatchRegisterStatus
-	77,  // 9: rollcall.goclient.UpdateRequest.instance:type_name -> rollcall.goclient.InstanceSpec
+	78,  // 9: rollcall.goclient.UpdateRequest.instance:type_name -> rollcall.goclient.InstanceSpec
 	12,  // 10: rollcall.goclient.UpdateResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	78,  // 11: rollcall.goclient.SetStatusRequest.key:type_name -> rollcall.goclient.InstanceKey
-	79,  // 12: rollcall.goclient.SetStatusRequest.status:type_name -> rollcall.goclient.InstanceStatus
+	79,  // 11: rollcall.goclient.SetStatusRequest.key:type_name -> rollcall.goclient.InstanceKey
+	80,  // 12: rollcall.goclient.SetStatusRequest.status:type_name -> rollcall.goclient.InstanceStatus
 	12,  // 13: rollcall.goclient.SetStatusResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	78,  // 14: rollcall.goclient.DeregisterRequest.key:type_name -> rollcall.goclient.InstanceKey
+	79,  // 14: rollcall.goclient.DeregisterRequest.key:type_name -> rollcall.goclient.InstanceKey
 	12,  // 15: rollcall.goclient.DeregisterResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	12,  // 16: rollcall.goclient.GrantLeaseResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	12,  // 17: rollcall.goclient.RevokeLeaseResponse.header:type_name -> rollcall.goclient.ResponseHeader
@@ -5906,11 +6071,11 @@ var file_rollcall_goclient_registry_proto_depIdxs = []int32{
 	41,  // 29: rollcall.goclient.SessionOperation.update:type_name -> rollcall.goclient.SessionUpdate
 	42,  // 30: rollcall.goclient.SessionOperation.deregister:type_name -> rollcall.goclient.SessionDeregister
 	43,  // 31: rollcall.goclient.SessionOperation.retire:type_name -> rollcall.goclient.SessionRetire
-	77,  // 32: rollcall.goclient.SessionRegister.instance:type_name -> rollcall.goclient.InstanceSpec
+	78,  // 32: rollcall.goclient.SessionRegister.instance:type_name -> rollcall.goclient.InstanceSpec
 	3,   // 33: rollcall.goclient.SessionRegister.mode:type_name -> rollcall.goclient.SessionRegisterMode
-	77,  // 34: rollcall.goclient.SessionUpdate.instance:type_name -> rollcall.goclient.InstanceSpec
-	78,  // 35: rollcall.goclient.SessionDeregister.key:type_name -> rollcall.goclient.InstanceKey
-	78,  // 36: rollcall.goclient.SessionRetire.key:type_name -> rollcall.goclient.InstanceKey
+	78,  // 34: rollcall.goclient.SessionUpdate.instance:type_name -> rollcall.goclient.InstanceSpec
+	79,  // 35: rollcall.goclient.SessionDeregister.key:type_name -> rollcall.goclient.InstanceKey
+	79,  // 36: rollcall.goclient.SessionRetire.key:type_name -> rollcall.goclient.InstanceKey
 	48,  // 37: rollcall.goclient.SessionResponse.opened:type_name -> rollcall.goclient.SessionOpened
 	49,  // 38: rollcall.goclient.SessionResponse.written:type_name -> rollcall.goclient.SessionWritten
 	51,  // 39: rollcall.goclient.SessionResponse.pong:type_name -> rollcall.goclient.SessionPong
@@ -5920,17 +6085,17 @@ var file_rollcall_goclient_registry_proto_depIdxs = []int32{
 	12,  // 43: rollcall.goclient.SessionWritten.header:type_name -> rollcall.goclient.ResponseHeader
 	50,  // 44: rollcall.goclient.SessionWritten.results:type_name -> rollcall.goclient.SessionResult
 	4,   // 45: rollcall.goclient.SessionResult.status:type_name -> rollcall.goclient.SessionResultStatus
-	77,  // 46: rollcall.goclient.SessionResult.instance:type_name -> rollcall.goclient.InstanceSpec
-	78,  // 47: rollcall.goclient.SessionLost.key:type_name -> rollcall.goclient.InstanceKey
+	78,  // 46: rollcall.goclient.SessionResult.instance:type_name -> rollcall.goclient.InstanceSpec
+	79,  // 47: rollcall.goclient.SessionLost.key:type_name -> rollcall.goclient.InstanceKey
 	5,   // 48: rollcall.goclient.SessionLost.cause:type_name -> rollcall.goclient.SessionLostCause
 	55,  // 49: rollcall.goclient.InstanceFilter.metadata:type_name -> rollcall.goclient.MetadataCondition
-	79,  // 50: rollcall.goclient.InstanceFilter.statuses:type_name -> rollcall.goclient.InstanceStatus
+	80,  // 50: rollcall.goclient.InstanceFilter.statuses:type_name -> rollcall.goclient.InstanceStatus
 	54,  // 51: rollcall.goclient.InstanceFilter.except:type_name -> rollcall.goclient.InstanceFilter
 	6,   // 52: rollcall.goclient.MetadataCondition.operator:type_name -> rollcall.goclient.MetadataOperator
 	0,   // 53: rollcall.goclient.DiscoverRequest.consistency:type_name -> rollcall.goclient.Consistency
 	54,  // 54: rollcall.goclient.DiscoverRequest.filter:type_name -> rollcall.goclient.InstanceFilter
 	12,  // 55: rollcall.goclient.DiscoverResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	80,  // 56: rollcall.goclient.DiscoverResponse.instances:type_name -> rollcall.goclient.InstanceView
+	81,  // 56: rollcall.goclient.DiscoverResponse.instances:type_name -> rollcall.goclient.InstanceView
 	0,   // 57: rollcall.goclient.ListServicesRequest.consistency:type_name -> rollcall.goclient.Consistency
 	12,  // 58: rollcall.goclient.ListServicesResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	59,  // 59: rollcall.goclient.ListServicesResponse.services:type_name -> rollcall.goclient.ServiceSummary
@@ -5939,69 +6104,70 @@ var file_rollcall_goclient_registry_proto_depIdxs = []int32{
 	62,  // 62: rollcall.goclient.ListNamespacesResponse.namespaces:type_name -> rollcall.goclient.NamespaceSummary
 	0,   // 63: rollcall.goclient.ListChangesRequest.consistency:type_name -> rollcall.goclient.Consistency
 	7,   // 64: rollcall.goclient.Change.kind:type_name -> rollcall.goclient.ChangeKind
-	78,  // 65: rollcall.goclient.Change.key:type_name -> rollcall.goclient.InstanceKey
-	80,  // 66: rollcall.goclient.Change.instance:type_name -> rollcall.goclient.InstanceView
+	79,  // 65: rollcall.goclient.Change.key:type_name -> rollcall.goclient.InstanceKey
+	81,  // 66: rollcall.goclient.Change.instance:type_name -> rollcall.goclient.InstanceView
 	11,  // 67: rollcall.goclient.Change.cause:type_name -> rollcall.goclient.RemovalCause
-	80,  // 68: rollcall.goclient.Change.removed_instance:type_name -> rollcall.goclient.InstanceView
+	81,  // 68: rollcall.goclient.Change.removed_instance:type_name -> rollcall.goclient.InstanceView
 	12,  // 69: rollcall.goclient.ListChangesResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	65,  // 70: rollcall.goclient.ListChangesResponse.changes:type_name -> rollcall.goclient.Change
-	68,  // 71: rollcall.goclient.RestoreInstancesRequest.removals:type_name -> rollcall.goclient.InstanceRemoval
-	78,  // 72: rollcall.goclient.InstanceRemoval.key:type_name -> rollcall.goclient.InstanceKey
-	8,   // 73: rollcall.goclient.RestoreResult.outcome:type_name -> rollcall.goclient.RestoreOutcome
-	78,  // 74: rollcall.goclient.RestoreResult.holder:type_name -> rollcall.goclient.InstanceKey
-	12,  // 75: rollcall.goclient.RestoreInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	69,  // 76: rollcall.goclient.RestoreInstancesResponse.results:type_name -> rollcall.goclient.RestoreResult
-	72,  // 77: rollcall.goclient.WatchRequest.create:type_name -> rollcall.goclient.WatchCreate
-	73,  // 78: rollcall.goclient.WatchRequest.cancel:type_name -> rollcall.goclient.WatchCancel
-	74,  // 79: rollcall.goclient.WatchRequest.ack:type_name -> rollcall.goclient.WatchAck
-	0,   // 80: rollcall.goclient.WatchCreate.consistency:type_name -> rollcall.goclient.Consistency
-	54,  // 81: rollcall.goclient.WatchCreate.filter:type_name -> rollcall.goclient.InstanceFilter
-	10,  // 82: rollcall.goclient.WatchEvent.kind:type_name -> rollcall.goclient.WatchEventKind
-	80,  // 83: rollcall.goclient.WatchEvent.instance:type_name -> rollcall.goclient.InstanceView
-	78,  // 84: rollcall.goclient.WatchEvent.key:type_name -> rollcall.goclient.InstanceKey
-	11,  // 85: rollcall.goclient.WatchEvent.cause:type_name -> rollcall.goclient.RemovalCause
-	9,   // 86: rollcall.goclient.WatchResponse.kind:type_name -> rollcall.goclient.WatchBatchKind
-	75,  // 87: rollcall.goclient.WatchResponse.events:type_name -> rollcall.goclient.WatchEvent
-	12,  // 88: rollcall.goclient.WatchResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	13,  // 89: rollcall.goclient.Registry.Register:input_type -> rollcall.goclient.RegisterRequest
-	15,  // 90: rollcall.goclient.Registry.BatchRegister:input_type -> rollcall.goclient.BatchRegisterRequest
-	19,  // 91: rollcall.goclient.Registry.Update:input_type -> rollcall.goclient.UpdateRequest
-	21,  // 92: rollcall.goclient.Registry.SetStatus:input_type -> rollcall.goclient.SetStatusRequest
-	23,  // 93: rollcall.goclient.Registry.Deregister:input_type -> rollcall.goclient.DeregisterRequest
-	25,  // 94: rollcall.goclient.Registry.GrantLease:input_type -> rollcall.goclient.GrantLeaseRequest
-	27,  // 95: rollcall.goclient.Registry.RevokeLease:input_type -> rollcall.goclient.RevokeLeaseRequest
-	29,  // 96: rollcall.goclient.Registry.KeepAlive:input_type -> rollcall.goclient.KeepAliveRequest
-	32,  // 97: rollcall.goclient.Registry.RenewLease:input_type -> rollcall.goclient.RenewLeaseRequest
-	34,  // 98: rollcall.goclient.Registry.GetLease:input_type -> rollcall.goclient.GetLeaseRequest
-	36,  // 99: rollcall.goclient.Registry.Session:input_type -> rollcall.goclient.SessionRequest
-	56,  // 100: rollcall.goclient.Registry.Discover:input_type -> rollcall.goclient.DiscoverRequest
-	58,  // 101: rollcall.goclient.Registry.ListServices:input_type -> rollcall.goclient.ListServicesRequest
-	61,  // 102: rollcall.goclient.Registry.ListNamespaces:input_type -> rollcall.goclient.ListNamespacesRequest
-	64,  // 103: rollcall.goclient.Registry.ListChanges:input_type -> rollcall.goclient.ListChangesRequest
-	67,  // 104: rollcall.goclient.Registry.RestoreInstances:input_type -> rollcall.goclient.RestoreInstancesRequest
-	71,  // 105: rollcall.goclient.Registry.Watch:input_type -> rollcall.goclient.WatchRequest
-	14,  // 106: rollcall.goclient.Registry.Register:output_type -> rollcall.goclient.RegisterResponse
-	17,  // 107: rollcall.goclient.Registry.BatchRegister:output_type -> rollcall.goclient.BatchRegisterResponse
-	20,  // 108: rollcall.goclient.Registry.Update:output_type -> rollcall.goclient.UpdateResponse
-	22,  // 109: rollcall.goclient.Registry.SetStatus:output_type -> rollcall.goclient.SetStatusResponse
-	24,  // 110: rollcall.goclient.Registry.Deregister:output_type -> rollcall.goclient.DeregisterResponse
-	26,  // 111: rollcall.goclient.Registry.GrantLease:output_type -> rollcall.goclient.GrantLeaseResponse
-	28,  // 112: rollcall.goclient.Registry.RevokeLease:output_type -> rollcall.goclient.RevokeLeaseResponse
-	31,  // 113: rollcall.goclient.Registry.KeepAlive:output_type -> rollcall.goclient.KeepAliveResponse
-	33,  // 114: rollcall.goclient.Registry.RenewLease:output_type -> rollcall.goclient.RenewLeaseResponse
-	35,  // 115: rollcall.goclient.Registry.GetLease:output_type -> rollcall.goclient.GetLeaseResponse
-	47,  // 116: rollcall.goclient.Registry.Session:output_type -> rollcall.goclient.SessionResponse
-	57,  // 117: rollcall.goclient.Registry.Discover:output_type -> rollcall.goclient.DiscoverResponse
-	60,  // 118: rollcall.goclient.Registry.ListServices:output_type -> rollcall.goclient.ListServicesResponse
-	63,  // 119: rollcall.goclient.Registry.ListNamespaces:output_type -> rollcall.goclient.ListNamespacesResponse
-	66,  // 120: rollcall.goclient.Registry.ListChanges:output_type -> rollcall.goclient.ListChangesResponse
-	70,  // 121: rollcall.goclient.Registry.RestoreInstances:output_type -> rollcall.goclient.RestoreInstancesResponse
-	76,  // 122: rollcall.goclient.Registry.Watch:output_type -> rollcall.goclient.WatchResponse
-	106, // [106:123] is the sub-list for method output_type
-	89,  // [89:106] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	66,  // 71: rollcall.goclient.ListChangesResponse.service_changes:type_name -> rollcall.goclient.ServiceChange
+	69,  // 72: rollcall.goclient.RestoreInstancesRequest.removals:type_name -> rollcall.goclient.InstanceRemoval
+	79,  // 73: rollcall.goclient.InstanceRemoval.key:type_name -> rollcall.goclient.InstanceKey
+	8,   // 74: rollcall.goclient.RestoreResult.outcome:type_name -> rollcall.goclient.RestoreOutcome
+	79,  // 75: rollcall.goclient.RestoreResult.holder:type_name -> rollcall.goclient.InstanceKey
+	12,  // 76: rollcall.goclient.RestoreInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	70,  // 77: rollcall.goclient.RestoreInstancesResponse.results:type_name -> rollcall.goclient.RestoreResult
+	73,  // 78: rollcall.goclient.WatchRequest.create:type_name -> rollcall.goclient.WatchCreate
+	74,  // 79: rollcall.goclient.WatchRequest.cancel:type_name -> rollcall.goclient.WatchCancel
+	75,  // 80: rollcall.goclient.WatchRequest.ack:type_name -> rollcall.goclient.WatchAck
+	0,   // 81: rollcall.goclient.WatchCreate.consistency:type_name -> rollcall.goclient.Consistency
+	54,  // 82: rollcall.goclient.WatchCreate.filter:type_name -> rollcall.goclient.InstanceFilter
+	10,  // 83: rollcall.goclient.WatchEvent.kind:type_name -> rollcall.goclient.WatchEventKind
+	81,  // 84: rollcall.goclient.WatchEvent.instance:type_name -> rollcall.goclient.InstanceView
+	79,  // 85: rollcall.goclient.WatchEvent.key:type_name -> rollcall.goclient.InstanceKey
+	11,  // 86: rollcall.goclient.WatchEvent.cause:type_name -> rollcall.goclient.RemovalCause
+	9,   // 87: rollcall.goclient.WatchResponse.kind:type_name -> rollcall.goclient.WatchBatchKind
+	76,  // 88: rollcall.goclient.WatchResponse.events:type_name -> rollcall.goclient.WatchEvent
+	12,  // 89: rollcall.goclient.WatchResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	13,  // 90: rollcall.goclient.Registry.Register:input_type -> rollcall.goclient.RegisterRequest
+	15,  // 91: rollcall.goclient.Registry.BatchRegister:input_type -> rollcall.goclient.BatchRegisterRequest
+	19,  // 92: rollcall.goclient.Registry.Update:input_type -> rollcall.goclient.UpdateRequest
+	21,  // 93: rollcall.goclient.Registry.SetStatus:input_type -> rollcall.goclient.SetStatusRequest
+	23,  // 94: rollcall.goclient.Registry.Deregister:input_type -> rollcall.goclient.DeregisterRequest
+	25,  // 95: rollcall.goclient.Registry.GrantLease:input_type -> rollcall.goclient.GrantLeaseRequest
+	27,  // 96: rollcall.goclient.Registry.RevokeLease:input_type -> rollcall.goclient.RevokeLeaseRequest
+	29,  // 97: rollcall.goclient.Registry.KeepAlive:input_type -> rollcall.goclient.KeepAliveRequest
+	32,  // 98: rollcall.goclient.Registry.RenewLease:input_type -> rollcall.goclient.RenewLeaseRequest
+	34,  // 99: rollcall.goclient.Registry.GetLease:input_type -> rollcall.goclient.GetLeaseRequest
+	36,  // 100: rollcall.goclient.Registry.Session:input_type -> rollcall.goclient.SessionRequest
+	56,  // 101: rollcall.goclient.Registry.Discover:input_type -> rollcall.goclient.DiscoverRequest
+	58,  // 102: rollcall.goclient.Registry.ListServices:input_type -> rollcall.goclient.ListServicesRequest
+	61,  // 103: rollcall.goclient.Registry.ListNamespaces:input_type -> rollcall.goclient.ListNamespacesRequest
+	64,  // 104: rollcall.goclient.Registry.ListChanges:input_type -> rollcall.goclient.ListChangesRequest
+	68,  // 105: rollcall.goclient.Registry.RestoreInstances:input_type -> rollcall.goclient.RestoreInstancesRequest
+	72,  // 106: rollcall.goclient.Registry.Watch:input_type -> rollcall.goclient.WatchRequest
+	14,  // 107: rollcall.goclient.Registry.Register:output_type -> rollcall.goclient.RegisterResponse
+	17,  // 108: rollcall.goclient.Registry.BatchRegister:output_type -> rollcall.goclient.BatchRegisterResponse
+	20,  // 109: rollcall.goclient.Registry.Update:output_type -> rollcall.goclient.UpdateResponse
+	22,  // 110: rollcall.goclient.Registry.SetStatus:output_type -> rollcall.goclient.SetStatusResponse
+	24,  // 111: rollcall.goclient.Registry.Deregister:output_type -> rollcall.goclient.DeregisterResponse
+	26,  // 112: rollcall.goclient.Registry.GrantLease:output_type -> rollcall.goclient.GrantLeaseResponse
+	28,  // 113: rollcall.goclient.Registry.RevokeLease:output_type -> rollcall.goclient.RevokeLeaseResponse
+	31,  // 114: rollcall.goclient.Registry.KeepAlive:output_type -> rollcall.goclient.KeepAliveResponse
+	33,  // 115: rollcall.goclient.Registry.RenewLease:output_type -> rollcall.goclient.RenewLeaseResponse
+	35,  // 116: rollcall.goclient.Registry.GetLease:output_type -> rollcall.goclient.GetLeaseResponse
+	47,  // 117: rollcall.goclient.Registry.Session:output_type -> rollcall.goclient.SessionResponse
+	57,  // 118: rollcall.goclient.Registry.Discover:output_type -> rollcall.goclient.DiscoverResponse
+	60,  // 119: rollcall.goclient.Registry.ListServices:output_type -> rollcall.goclient.ListServicesResponse
+	63,  // 120: rollcall.goclient.Registry.ListNamespaces:output_type -> rollcall.goclient.ListNamespacesResponse
+	67,  // 121: rollcall.goclient.Registry.ListChanges:output_type -> rollcall.goclient.ListChangesResponse
+	71,  // 122: rollcall.goclient.Registry.RestoreInstances:output_type -> rollcall.goclient.RestoreInstancesResponse
+	77,  // 123: rollcall.goclient.Registry.Watch:output_type -> rollcall.goclient.WatchResponse
+	107, // [107:124] is the sub-list for method output_type
+	90,  // [90:107] is the sub-list for method input_type
+	90,  // [90:90] is the sub-list for extension type_name
+	90,  // [90:90] is the sub-list for extension extendee
+	0,   // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_registry_proto_init() }
@@ -6040,7 +6206,7 @@ func file_rollcall_goclient_registry_proto_init() {
 		(*SessionResponse_Lost)(nil),
 		(*SessionResponse_Going)(nil),
 	}
-	file_rollcall_goclient_registry_proto_msgTypes[59].OneofWrappers = []any{
+	file_rollcall_goclient_registry_proto_msgTypes[60].OneofWrappers = []any{
 		(*WatchRequest_Create)(nil),
 		(*WatchRequest_Cancel)(nil),
 		(*WatchRequest_Ack)(nil),
@@ -6051,7 +6217,7 @@ func file_rollcall_goclient_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rollcall_goclient_registry_proto_rawDesc), len(file_rollcall_goclient_registry_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   65,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -361,6 +361,12 @@ export function policyHistory(table: TableHistory, name: ServiceName): PolicyRec
   return policyKinds.flatMap(ofKind).sort((a, b) => placeOf(b) - placeOf(a) || b.timeMs - a.timeMs);
 }
 
+/** The retained changes of all policies, oldest first. Removals appear as empty policies. */
+export function* policyChanges(table: TableHistory): Generator<PolicyRecord> {
+  for (const { after, id, revision } of table.changes(undefined, table.floor, Infinity))
+    if (after !== undefined) yield recordOf(id, after, revision);
+}
+
 /** The route that the change of this revision has replaced, while the history has that change. */
 export function routeBefore(table: TableHistory, name: ServiceName, revision: number): RoutePolicy | undefined {
   const [change] = revision > table.floor ? table.changes('route', revision - 1, revision) : [];

@@ -6,6 +6,7 @@ import type { BusyCaller, FlappingService, MemberActivity } from '../../../gen/r
 import type { Access } from '../../auth/access.ts';
 import { anonymous } from '../../auth/identity.ts';
 import { serviceTarget } from '../../auth/permissions.ts';
+import { aspectOf } from '../registry/service-changes.ts';
 import type { Caller } from '../types.ts';
 
 export const activityLimits = {
@@ -138,7 +139,7 @@ export class Activity {
       const { before, by, name } = event;
       // New instances cost nothing. Old changes arrive while the member catches up.
       if (before === undefined || (by !== undefined && by.wallMs < oldestMs)) continue;
-      if (event.kind === 'put' && isWarmUpStep(before, event.view)) continue;
+      if (event.kind === 'put' && (aspectOf(event) === 'route' || isWarmUpStep(before, event.view))) continue;
       this.#changes.add(`${serviceTarget(name)}/${name.id}`, name, nowMs);
     }
   }

@@ -20,6 +20,7 @@ import {
   parseSetStatus,
   parseUpdate,
 } from '../registry/parse-writes.ts';
+import { aspectOf } from '../registry/service-changes.ts';
 import { parseRestoreInstances } from '../restore/parse-restore.ts';
 import { guardedWriteErrors, idempotentWriteErrors, readErrors } from './errors.ts';
 import type { Methods } from './method.ts';
@@ -182,6 +183,7 @@ function toChange(event: ChangeEvent): Change {
     timeMs: by?.wallMs ?? 0,
     identity: by?.actor ?? '',
     origin: by?.origin ?? '',
+    aspect: aspectOf(event),
   };
 }
 

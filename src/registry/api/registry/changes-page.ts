@@ -1,14 +1,18 @@
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { ChangeEvent } from '../../../core/state-machine/types.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import type { ServiceChange } from '../../../gen/responses.ts';
 import type { ListChangesResponse, ListChangesRequest } from '../types.ts';
+import { aspectOf, serviceChanges } from './service-changes.ts';
+
+type Entry = ChangeEvent | ServiceChange;
 
 /** Once a page has this many bytes, it ends at the next revision boundary. */
 const fullPageBytes = apiLimits.pageBytesMax / 2;
 /** The rest of `pageBytesMax` is for the header. */
 const changesBytesMax = apiLimits.pageBytesMax - 4 * 1024;
 /** Overhead per change: numbers and length prefixes. */
-const changeHeadBytesMax = 96;
+const changeHeadBytesMax = 104;
 
 /**
  * If one revision spans several pages, `next_before_revision` is the revision plus this unit times the number of its
@@ -17,15 +21,56 @@ const changeHeadBytesMax = 96;
  */
 const placeUnitOf = ({ restored }: Registry): number => (restored === undefined ? 2 ** 43 : 2 ** 41);
 
-/** The last changes of a service or namespace, the latest first. Examines a bounded number of changes. */
+/**
+ * The last changes of a service or namespace, the latest first. Examines a bounded number of changes.
+ *
+ * @param mayRead Gets `namespace/key`.
+ */
 export function readChanges(
   state: Registry,
-  { namespace, service, id, beforeRevision, pageSize }: ListChangesRequest,
+  request: ListChangesRequest,
   isVisible: (name: ServiceName) => boolean,
-): Pick<ListChangesResponse, 'changes' | 'nextBeforeRevision'> {
+  mayRead: (key: string) => boolean = () => false,
+): Pick<ListChangesResponse, 'changes' | 'nextBeforeRevision' | 'serviceChanges'> {
+  const { id, service, timeline = false } = request;
+  const isTimeline = timeline && id === '';
+  const { changes, nextBeforeRevision } = pageOf(state, request, isTimeline, (each) => {
+    if (isOfInstance(each))
+      return (id === '' || each.name.id === id) && isVisible(each.name) && !(isTimeline && aspectOf(each) === 'route');
+    return each.key === '' ? service !== '' || isVisible(each) : mayRead(`${each.namespace}/${each.key}`);
+  });
+  return {
+    changes: changes.filter(isOfInstance),
+    serviceChanges: changes.flatMap((each) => (isOfInstance(each) ? [] : each)),
+    nextBeforeRevision,
+  };
+}
+
+function isOfInstance(entry: Entry): entry is ChangeEvent {
+  return 'name' in entry;
+}
+
+/** Both are ordered by revision, the latest first. */
+function* merged(events: Iterable<ChangeEvent>, others: readonly ServiceChange[]): Generator<Entry> {
+  const left = others.toReversed();
+  for (const event of events) {
+    yield* left.splice(left.findLastIndex(({ revision }) => revision <= event.revision) + 1).toReversed();
+    yield event;
+  }
+  yield* left.toReversed();
+}
+
+function pageOf(
+  state: Registry,
+  request: ListChangesRequest,
+  isTimeline: boolean,
+  isWanted: (entry: Entry) => boolean,
+): { readonly changes: Entry[]; readonly nextBeforeRevision: number } {
+  const { namespace, service, beforeRevision, pageSize } = request;
   const countMax = pageSize === 0 ? apiLimits.listPageSizeMax : pageSize;
   const start = startOf(state, beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);
-  const changes: ChangeEvent[] = [];
+  const others = isTimeline ? serviceChanges(state, request).filter((each) => each.revision < start.before) : [];
+  const changes: Entry[] = [];
   let bytes = 0;
   let looked = 0;
   let revision = 0;
@@ -33,7 +78,7 @@ export function readChanges(
   let place = 0;
   /** The number of changes from complete revisions, and the last complete revision. */
   let whole = { count: 0, revision: 0 };
-  for (const event of state.latestChanges(namespace, service, start.before)) {
+  for (const event of merged(state.latestChanges(namespace, service, start.before), others)) {
     if (event.revision !== revision) {
       const isFull = changes.length >= countMax || bytes >= fullPageBytes || looked >= apiLimits.discoverScanViewsMax;
       if (isFull) return { changes, nextBeforeRevision: revision };
@@ -44,7 +89,7 @@ export function readChanges(
     place += 1;
     if (revision === start.before - 1 && place <= start.place) continue;
     looked += 1;
-    if ((id !== '' && event.name.id !== id) || !isVisible(event.name)) continue;
+    if (!isWanted(event)) continue;
     bytes += bytesOf(event);
     if (bytes > changesBytesMax) {
       if (whole.count > 0) return { changes: changes.slice(0, whole.count), nextBeforeRevision: whole.revision };
@@ -64,7 +109,8 @@ function startOf(state: Registry, beforeRevision: number): { readonly before: nu
 }
 
 /** An upper bound on a change's size in a response. */
-function bytesOf(event: ChangeEvent): number {
+function bytesOf(event: Entry): number {
+  if (!isOfInstance(event)) return changeHeadBytesMax + Buffer.byteLength(Object.values(event).join(''));
   const { by, name } = event;
   const reason = event.kind === 'put' ? by?.reason : event.reason;
   const texts = [name.namespace, name.service, name.id, by?.actor, by?.origin, reason];

@@ -90,6 +90,7 @@ export function parseListChanges(bytes: Uint8Array): ListChangesRequest {
     minRevision: values.min_revision,
     pageSize: values.page_size,
     beforeRevision: values.before_revision,
+    timeline: values.timeline,
   };
 }
 

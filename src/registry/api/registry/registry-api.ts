@@ -310,7 +310,12 @@ export class ReplicatedRegistryApi implements RegistryApi {
       const access = this.#access;
       access.check('ListChanges', caller, () => (request.service === '' ? [] : [serviceTarget(request)]));
       const { state } = this.#replica;
-      const page = readChanges(state, request, (name) => access.sees(caller, serviceTarget(name)));
+      const page = readChanges(
+        state,
+        request,
+        (name) => access.sees(caller, serviceTarget(name)),
+        (key) => access.seesKey(caller, key),
+      );
       const changes = page.changes.map((event) => {
         const redact = viewRedactor(access, caller, serviceTarget(event.name));
         return event.kind === 'put'

@@ -97,7 +97,7 @@ export class Fleet {
       onError: (error) => this.#errors.push(error),
     });
     monitor.start();
-    this.#list = new ProblemList(monitor, this.services.access.rules);
+    this.#list = new ProblemList(monitor, this.services.access.rules, () => replica.state);
   }
 
   /** Calls a method of the API. */
