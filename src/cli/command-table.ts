@@ -38,6 +38,7 @@ const rows = [
   { name: 'check', group: 'Register', bundle: 'member' },
   { name: 'resolve', group: 'Call', bundle: 'main' },
   { name: 'problems', group: 'Call', bundle: 'main' },
+  { name: 'notify', group: 'Call', bundle: 'member', isLasting: always },
   { name: 'explain', group: 'Call', bundle: 'main' },
   { name: 'trace', group: 'Call', bundle: 'main' },
   { name: 'map', group: 'Call', bundle: 'main' },

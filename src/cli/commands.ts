@@ -23,6 +23,7 @@ import { addRemoteCommand } from './cluster/remote-command.ts';
 import { addGatewayCommand } from './serve/gateway-command.ts';
 import { addHealthCommand } from './cluster/health-command.ts';
 import { addProblemsCommand } from './cluster/problems-command.ts';
+import { addNotifyCommand } from './notify/notify-command.ts';
 import { addHistoryCommand } from './instances/history-command.ts';
 import { addUndoCommand } from './instances/undo-command.ts';
 import { addCertsCommand, addInitCommand } from './serve/init-command.ts';
@@ -70,6 +71,7 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   check: addCheckCommand,
   resolve: addResolveCommand,
   problems: addProblemsCommand,
+  notify: addNotifyCommand,
   explain: addExplainCommand,
   trace: addTraceCommand,
   map: addMapCommand,

@@ -143,7 +143,8 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
     .addHelpText('after', footer)
     .hook('preAction', (_, action) => {
       if (command !== undefined && !action.usage().includes('-- <')) {
-        const hint = 'only `rollcall run`, `rollcall watch`, `rollcall lock` and `rollcall identity` start a command';
+        const hint =
+          'only `rollcall run`, `rollcall watch`, `rollcall lock`, `rollcall identity` and `rollcall notify` start a command';
         throw new CliError(exitCodes.usage, `${action.name()} takes no command after --`, hint);
       }
       if (action.parent === program && servers.has(action.name()) && isOnCommandLine(action, 'context')) {

@@ -1,0 +1,128 @@
+// What each kind of target gets.
+import { groupBy } from '../base/group-by.ts';
+import { formatAge } from '../base/text/duration.ts';
+import { printable } from '../base/text/printable.ts';
+import { counted, listText } from '../base/text/quantities.ts';
+import { shortName } from '../format/map-text.ts';
+import { isNews, type TrackedAlert } from './alert-group.ts';
+import type { Severity, Summary } from './alerts.ts';
+
+const headings = {
+  new: 'new',
+  open: 'still open',
+  resolved: 'resolved',
+  lowered: 'no longer critical',
+  unlisted: 'no longer listed',
+} as const;
+
+export interface NotifiedProblem extends Summary {
+  readonly state: keyof typeof headings;
+  readonly severity: Severity;
+  readonly services: readonly string[];
+}
+
+export interface Notification {
+  readonly cluster: string;
+  readonly title: string;
+  readonly text: string;
+  readonly problems: readonly NotifiedProblem[];
+}
+
+/** Slack splits a longer message. */
+const textLengthMax = 3_500;
+const problemLengthMax = 1_200;
+/** Alertmanager keeps an alert this long without news, which covers a restart of the notifier. */
+const alertKeptMs = 15 * 60_000;
+
+/** Undefined: there is nothing to say. */
+export function notificationOf(
+  alerts: readonly TrackedAlert[],
+  cluster: string,
+  nowMs: number,
+): Notification | undefined {
+  const shown = alerts.filter((each) => each.state === 'open' || isNews(each));
+  const order = Object.keys(headings);
+  const problems = Array.from(
+    groupBy(shown, ({ problem, state }) => `${state} ${problem.id}`).values(),
+    problemOf,
+  ).sort((a, b) => order.indexOf(a.state) - order.indexOf(b.state) || a.severity.localeCompare(b.severity));
+  if (problems.length === 0) return undefined;
+  const counts = Array.from(groupBy(problems, ({ state }) => state).values(), (own, i) => {
+    return `${i === 0 ? counted(own.length, 'problem') : own.length} ${headings[own[0].state]}`;
+  });
+  const title = printable(`Rollcall ${cluster}: ${counts.join(', ')}`);
+  let length = 0;
+  const parts = problems
+    .map((each) => textOf(each, nowMs))
+    .filter((text) => (length += text.length + 2) <= textLengthMax);
+  const more =
+    parts.length < problems.length ? [`and ${problems.length - parts.length} more; see \`rollcall problems\``] : [];
+  return { cluster, title, text: [...parts, ...more].join('\n\n'), problems };
+}
+
+function problemOf(own: readonly [TrackedAlert, ...TrackedAlert[]]): NotifiedProblem {
+  const [{ problem, state }] = own;
+  return {
+    state: state === 'open' && own.some(isNews) ? 'new' : (state as NotifiedProblem['state']),
+    severity: own.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning',
+    services: [...new Set(own.map(({ service }) => service))].filter(Boolean).sort(),
+    ...problem,
+  };
+}
+
+function textOf(problem: NotifiedProblem, nowMs: number): string {
+  const { changes, evidence, next, services, severity, sinceMs, state, title } = problem;
+  // Only some services of a problem may have recovered.
+  const scope = services.length > 0 && !services.every((each) => title.includes(shortName(each)));
+  const lines =
+    state === 'new' || state === 'open'
+      ? [
+          `${severity}: ${title} (for ${formatAge(Math.max(0, nowMs - sinceMs))})`,
+          evidence,
+          ...changes.map((change) => `before it: ${change}`),
+          `next: ${next}`,
+        ]
+      : [`${headings[state]}: ${title}`, scope ? `for ${listText(services.map(shortName))}` : ''];
+  return lines
+    .filter(Boolean)
+    .map(printable)
+    .join('\n')
+    .slice(0, problemLengthMax)
+    .replace(/\p{Cs}/gu, '');
+}
+
+/** Slack reads mentions and links only between `<` and `>`. Other chats with its format also read `@channel`. */
+export function slackBody({ text, title }: Notification): object {
+  const plain = `${title}\n\n${text}`
+    .replaceAll('&', '&amp;')
+    .replaceAll('<', '&lt;')
+    .replaceAll('>', '&gt;')
+    .replace(/@(?=(?:channel|here|everyone|all)\b)/gi, '@\u2060');
+  return { text: plain, mrkdwn: false, unfurl_links: false, unfurl_media: false };
+}
+
+/** The labels identify an alert, so they have nothing that a regrouping changes. */
+export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: string, nowMs: number): object[] {
+  return alerts.map(({ problem, service: target, severity, state, topic }) => {
+    const { changes, evidence, kind, next, sinceMs, title } = problem;
+    const [namespace, service] = target.split('/');
+    const description = [evidence, ...changes.map((change) => `before it: ${change}`), `next: ${next}`];
+    return {
+      labels: { alertname: 'Rollcall', cluster, severity, topic, ...(service !== undefined && { namespace, service }) },
+      annotations: {
+        summary: withoutMarkup(title),
+        description: withoutMarkup(description.filter(Boolean).join('\n')),
+        kind,
+        state,
+      },
+      // The members' clock may be ahead.
+      startsAt: new Date(Math.min(sinceMs, nowMs - 1)).toISOString(),
+      endsAt: new Date(state === 'open' ? nowMs + alertKeptMs : nowMs).toISOString(),
+    };
+  });
+}
+
+/** Alertmanager passes annotations on to chats without escaping them. */
+function withoutMarkup(text: string): string {
+  return text.replace(/<(?=\S)|@(?=(?:channel|here|everyone|all)\b)/gi, '$&\u2060');
+}
