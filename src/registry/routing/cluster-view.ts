@@ -18,6 +18,7 @@ import {
   callerRuleOf,
   type CallersPolicy,
 } from '../../core/state-machine/tables/policy-table.ts';
+import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { type Candidate, candidateOf } from './candidate.ts';
@@ -167,6 +168,12 @@ export class ClusterView {
   /** The local rule also applies to the service's instances in other clusters. */
   callerRuleOf(name: PlacedService): CallersPolicy | undefined {
     return callerRuleOf(this.#options.replica.state.table(policyTableName), name);
+  }
+
+  /** Whether a drain covers all of a service of this cluster. */
+  isDrained({ cluster = '', namespace, service }: PlacedService): boolean {
+    const drains = drainsOf(this.#options.replica.state.table(drainTableName), namespace, service);
+    return this.isOwn(cluster) && [...drains].some(({ selector }) => selector.kind === 'all');
   }
 
   /** Whether there is nothing to call only because another cluster has not responded yet. */

@@ -1,5 +1,6 @@
 import type { AppliedTurn, Replica } from '../../core/replica/types.ts';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
+import { drainedSince, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
 import { answerPoliciesChangedAt, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { type ServiceSet, ServiceSets, type SetQuery } from './service-sets.ts';
 import { countMissing, missingChangedSince, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
@@ -69,6 +70,8 @@ export class ServiceView {
     };
     for (const { name } of events) add(name);
     missing.forEach(add);
+    // A service without instances has no events, but its callers may keep some from before a restore.
+    drainedSince(state.table(drainTableName), since).forEach(add);
     for (const [namespace, services] of countMissing(table) > 0 && marksChangedAt(state) > since
       ? this.#listeners
       : []) {

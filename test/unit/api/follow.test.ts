@@ -5,6 +5,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { newClusterMs } from '../../../src/registry/api/cluster-age.ts';
 import { followLimits } from '../../../src/registry/api/follow/limits.ts';
 import { parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
+import { parseDrain } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
 
 const { v1 } = rollcall;
@@ -153,6 +154,16 @@ describe('answers', () => {
     open(1, { limit: 1 });
     const ids = Array.from({ length: 12 }, (_, i) => `i${20 + i}`);
     expect(await take()).toMatchObject([{ targets: [{}], drained: { ids, tooMany: false } }]);
+  });
+
+  it('call every unknown instance drained while the whole service is, also if it has none', async () => {
+    const { open, send, take } = connect();
+    open(1);
+    expect(await take()).toMatchObject([{ drained: { tooMany: false } }]);
+    send({ followId: 1, ack: 1 });
+    const request = parseDrain(v1.DrainRequest.encode({ ...web, selector: { all: true } }).finish());
+    await cluster.outcome(services().traffic.drain(request, root));
+    expect(await take()).toMatchObject([{ drained: { tooMany: true } }]);
   });
 
   it('are never older than the answer of the client', async () => {

@@ -14,6 +14,7 @@ import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { everyService, isEveryService, type PlaceKind, placeKinds } from '../../../domain/instances/host.ts';
 import { decodeDrain, type Drain, type DrainSelector, encodeDrain, selectorKinds } from '../codecs/condition-codec.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
+import type { TableHistory } from '../interfaces.ts';
 import type { InstanceName } from '../types.ts';
 import { hostOf } from '../codecs/host-of.ts';
 import { versionAndZoneOf } from '../codecs/view-codec.ts';
@@ -101,6 +102,15 @@ export function* drainsOf(
   for (const { value } of recordsWith(table, scope, prefixOf({ namespace, service: name }))) {
     yield { namespace, service: name, ...drainIn(value) };
   }
+}
+
+/** The services whose drains have changed after a revision, as far as the history goes back. */
+export function drainedSince(table: TableHistory, revision: number): ServiceName[] {
+  if (table.changedAt(scope) <= revision) return [];
+  return Array.from(table.changes(scope, revision > table.floor ? revision : table.floor, Infinity), ({ id }) => {
+    const [namespace = '', name = ''] = id.split('/', 2);
+    return { namespace, service: name };
+  });
 }
 
 /** The host and the zone of an instance. */

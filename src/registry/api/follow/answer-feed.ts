@@ -112,7 +112,7 @@ function describeService(clusters: ClusterView, query: ClusterQuery, service: Se
     staleClusters: sources.filter((each) => each.isStale || unheard.includes(each)).map(({ cluster }) => cluster),
     unheardClusters: unheard.map(({ cluster }) => cluster),
     excluded: excludedFrom(set),
-    drained: drainedOf(set),
+    drained: drainedOf(set, clusters.isDrained(query)),
     warmUpMs: clusters.warmUpMsOf(query),
     rule: rule && { ...rule, callers: [] },
   };
@@ -127,10 +127,11 @@ function whyEmpty(query: ClusterQuery, { registered }: ServiceSet): string {
 }
 
 /** Sends all ids or none, since a client would keep calling an instance that a partial list omits. */
-function drainedOf({ registered }: CallableSet<Candidate>): Answer['drained'] {
+function drainedOf({ registered }: CallableSet<Candidate>, isWhole: boolean): Answer['drained'] {
   const ids = registered.filter(isDrained).map(({ id }) => id);
   const bytes = ids.reduce((sum, id) => sum + id.length + idOverheadBytes, 0);
-  return bytes > followLimits.drainedBytesMax ? { ids: [], tooMany: true } : { ids, tooMany: false };
+  // After a restore, callers may keep instances that only they know.
+  return isWhole || bytes > followLimits.drainedBytesMax ? { ids: [], tooMany: true } : { ids, tooMany: false };
 }
 
 /** Libraries up to version 0.2.0 look for "ID: drain" in these lines. */
