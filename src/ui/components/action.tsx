@@ -110,7 +110,7 @@ export function ChangeForm(props: ChangeFormProps) {
           value={reason}
           required={needsReason}
           maxLength={256}
-          placeholder={needsReason ? 'Shown to everybody who looks at the service' : 'Optional'}
+          placeholder={needsReason ? 'Shown to everybody who sees this' : 'Optional'}
           onInput={(event) => setReason(event.currentTarget.value)}
         />
       </label>
@@ -156,6 +156,31 @@ export function Buttons({
       </button>
       {children}
     </div>
+  );
+}
+
+const durations = { '15m': '15 minutes', '1h': '1 hour', '8h': '8 hours', '24h': '1 day', '7d': '7 days' };
+
+interface DurationProps {
+  readonly value: string;
+  /** Also offers '', for no end. */
+  readonly mayBeEndless?: boolean;
+  readonly onChange: (value: string) => void;
+}
+
+export function DurationField({ mayBeEndless, onChange, value }: DurationProps): VNode {
+  return (
+    <label>
+      Duration
+      <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
+        {mayBeEndless && <option value="">Until it is ended</option>}
+        {Object.entries(durations).map(([each, label]) => (
+          <option key={each} value={each}>
+            {label}
+          </option>
+        ))}
+      </select>
+    </label>
   );
 }
 

@@ -13,7 +13,7 @@ import { drainOf, nameOf, type Names, selectorOf, selectorWords, targetOf } from
 import { useMay } from '../data/permissions.ts';
 import { presentMs, type ServiceDrain, useEdges } from '../data/queries.ts';
 import { counted, listText, rateText } from '../data/text.ts';
-import { Action, ChangeForm, useFixed } from './action.tsx';
+import { Action, ChangeForm, DurationField, useFixed } from './action.tsx';
 import { ShortList } from './short-list.tsx';
 import { StatusIcon } from './status.tsx';
 import { Table } from './table.tsx';
@@ -36,8 +36,6 @@ interface DrainFormProps {
 }
 
 type Changed = Names & { readonly revision: number };
-
-const durations = { '': 'Until it is ended', '15m': '15 minutes', '1h': '1 hour', '8h': '8 hours', '7d': '7 days' };
 
 /** Previews a drain, makes it, and shows which callers have acknowledged it. */
 export function DrainForm({ children, effects, isWholePlace, names, selector }: DrainFormProps) {
@@ -92,16 +90,7 @@ export function DrainForm({ children, effects, isWholePlace, names, selector }: 
           ]}
         />
       </div>
-      <label>
-        Duration
-        <select value={duration} onChange={(event) => setDuration(event.currentTarget.value)}>
-          {Object.entries(durations).map(([value, label]) => (
-            <option key={value} value={value}>
-              {label}
-            </option>
-          ))}
-        </select>
-      </label>
+      <DurationField value={duration} mayBeEndless onChange={setDuration} />
     </ChangeForm>
   );
 }

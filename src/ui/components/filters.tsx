@@ -1,4 +1,5 @@
 import { Search as SearchIcon } from 'lucide-preact';
+import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { useParameter } from '../data/route.ts';
 
@@ -82,14 +83,15 @@ export function NamespaceField({
 const windowMinutes = [1, 5, 15];
 
 /** The time window of the call statistics. */
-export function useWindowMs(): number {
+export function useWindowMs(defaultMs: number = 15 * 60_000): number {
   const [text] = useParameter('minutes');
-  return 60_000 * (windowMinutes.find((each) => `${each}` === text) ?? 15);
+  const minutes = windowMinutes.find((each) => `${each}` === text);
+  return minutes === undefined ? defaultMs : 60_000 * minutes;
 }
 
-export function WindowChoice() {
+export function WindowChoice({ defaultMs }: { readonly defaultMs?: number }): VNode {
   const [, setMinutes] = useParameter('minutes');
-  const chosen = useWindowMs() / 60_000;
+  const chosen = useWindowMs(defaultMs) / 60_000;
   return (
     <div class="segments" role="group" aria-label="Time range">
       {windowMinutes.map((each) => (

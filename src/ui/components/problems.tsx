@@ -1,11 +1,14 @@
-import type { ComponentChildren } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { formatAge } from '../../base/text/duration.ts';
 import { shortName } from '../../format/map-text.ts';
 import { linkOf, linkTo, linkWith } from '../data/links.ts';
-import { causeLink, isOpen, type Problem, type Report, severityOf, toneOf } from '../data/problems.ts';
-import { counted } from '../data/text.ts';
+import { causeLink, isOpen, nextStepOf, type Problem, type Report, severityOf, toneOf } from '../data/problems.ts';
+import { counted, listText } from '../data/text.ts';
+import { CopyButton } from './command.tsx';
+import { Time } from './history.tsx';
 import { Card } from './page.tsx';
 import { ShortList } from './short-list.tsx';
+import { SilenceActions } from './silences.tsx';
 import { Badge, StatusIcon } from './status.tsx';
 
 interface ProblemCardProps {
@@ -15,24 +18,48 @@ interface ProblemCardProps {
   readonly actions?: ComponentChildren;
   /** Adds the kind, and a link to each part of the subject. */
   readonly isDetailed?: boolean;
+  /** Only the worst has its next step, so that more fit on the screen. The pages that they link to have the others. */
+  readonly isBrief?: boolean;
 }
 
+/** After this many rows, advice is off the screen, so it is given again. */
+const adviceEvery = 8;
+
 /** Nothing without problems. */
-export function ProblemCard({ actions, isDetailed = false, max = 3, problems, title = 'Problems' }: ProblemCardProps) {
+export function ProblemCard({
+  actions,
+  isBrief,
+  isDetailed = false,
+  max = 3,
+  problems,
+  title = 'Problems',
+}: ProblemCardProps) {
   if (problems.length === 0) return null;
+  const steps = problems.map((each, i) => (isOpen(each) && !(isBrief && i > 0) ? each.next : ''));
   return (
     <Card title={title} actions={actions}>
       <ShortList max={max} empty="">
-        {problems.map((each) => (
-          <ProblemItem key={each.id} problem={each} isDetailed={isDetailed} />
+        {problems.map((each, i) => (
+          <ProblemItem
+            key={each.key || each.id}
+            problem={each}
+            next={nextStepOf(steps[i] ?? '', steps.slice(i - (i % adviceEvery), i))}
+            isDetailed={isDetailed}
+          />
         ))}
       </ShortList>
     </Card>
   );
 }
 
-function ProblemItem({ isDetailed, problem }: { readonly problem: Problem; readonly isDetailed: boolean }) {
-  const { evidence, kind, next, sinceMs, title } = problem;
+interface ProblemItemProps {
+  readonly problem: Problem;
+  readonly next: readonly string[];
+  readonly isDetailed: boolean;
+}
+
+function ProblemItem({ isDetailed, next, problem }: ProblemItemProps): VNode {
+  const { changes, evidence, kind, silence, sinceMs, title } = problem;
   const tone = isOpen(problem) ? toneOf(problem) : 'neutral';
   const link = causeLink(problem);
   return (
@@ -46,24 +73,67 @@ function ProblemItem({ isDetailed, problem }: { readonly problem: Problem; reado
           <span class="badges">
             <small title={`Since ${new Date(Number(sinceMs)).toLocaleString()}`}>{durationText(problem)}</small>
             <span class={`badge ${tone}`}>{severityOf(problem)}</span>
+            {silence && <Badge tone="planned">silenced</Badge>}
           </span>
         </span>
         <small>{evidence}</small>
-        {isOpen(problem) && (
+        {changes.length > 0 && (
           <small>
-            <strong>Next:</strong> <NextStep text={next} />
+            <strong>Before it:</strong>
+            {changes.map(({ text, timeMs }, i) => (
+              <span key={text}>
+                {i > 0 && ';'} {text} (<Time ms={Number(timeMs)} />)
+              </span>
+            ))}
           </small>
         )}
+        <SilenceNote {...problem} />
+        <NextStep parts={next} />
         {isDetailed && <Subject {...problem} />}
       </p>
+      {isOpen(problem) && <SilenceActions problem={problem} />}
     </li>
   );
 }
 
-/** Commands are in backticks. A backtick within shell quotes is part of a name. */
-function NextStep({ text }: { readonly text: string }) {
-  const parts = text.split(/`((?:'[^']*'|\\.|[^`'\\])*)`/);
-  return <>{parts.map((part, i) => (i % 2 === 0 ? part : <code key={i}>{part}</code>))}</>;
+function SilenceNote({ affected, silence }: Problem): VNode | false {
+  if (silence) {
+    const until = new Date(Number(silence.untilMs)).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' });
+    return (
+      <small>
+        <strong>Silenced</strong> by {silence.identity} until {until}
+        {silence.reason && `: ${silence.reason}`}
+      </small>
+    );
+  }
+  const some = affected.filter(({ silenced }) => silenced).map(({ service }) => shortName(service));
+  return (
+    some.length > 0 && (
+      <small>
+        <strong>Silenced</strong> only for {listText(some)}
+      </small>
+    )
+  );
+}
+
+function NextStep({ parts }: { readonly parts: readonly string[] }): VNode | false {
+  return (
+    parts.length > 0 && (
+      <small>
+        <strong>Next:</strong>{' '}
+        {parts.map((part, i) =>
+          i % 2 === 0 ? (
+            part
+          ) : (
+            <span key={i} class="step">
+              <code>{part}</code>
+              {part.startsWith('rollcall ') && <CopyButton text={part} />}
+            </span>
+          ),
+        )}
+      </small>
+    )
+  );
 }
 
 function durationText(problem: Problem): string {

@@ -113,6 +113,21 @@ export function figuresOf(versions: readonly VersionJson[]): Figures | undefined
   return calls === 0 ? undefined : { perSecond, errorRatio: errors / calls, meanMs: totalUs / calls / 1_000 };
 }
 
+/**
+ * Names the calls without a version, which include those that found no instance.
+ *
+ * @param isRunning An instance without a version is registered.
+ */
+export function versionlessLabel(
+  isRunning: boolean,
+  figures: Pick<Figures, 'errorRatio'> | undefined,
+  recent: Pick<RecentFigures, 'calls' | 'reasons'> | undefined,
+): string {
+  if (isRunning) return 'no version';
+  const foundNone = figures?.errorRatio === 1 && (recent?.reasons?.noInstance ?? 0) === (recent?.calls ?? 0);
+  return foundNone ? 'no instance found' : 'version unknown';
+}
+
 const securities: Readonly<Record<string, Edge['security']>> = {
   EDGE_SECURITY_ENCRYPTED: 'encrypted',
   EDGE_SECURITY_PLAINTEXT: 'plaintext',

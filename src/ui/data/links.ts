@@ -26,6 +26,11 @@ export function linkToPlace({ kind, value }: Place): string {
   return kind === 'host' ? linkOf('host', value) : linkWith('hosts', { zone: value });
 }
 
+/** Whether a user's text may become a link. Other schemes could run scripts or start programs. */
+export function isWebUrl(text: string): boolean {
+  return /^https?:\/\/[^\s\p{C}]+$/iu.test(text) && URL.canParse(text);
+}
+
 /** Links to a list with a filter. */
 export function linkWith(view: string, parameters: Readonly<Record<string, string>>): string {
   return `#/${view}?${new URLSearchParams(parameters)}`;

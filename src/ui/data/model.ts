@@ -6,6 +6,7 @@ import { downReasonKey, hostKey, hostName } from '../../domain/instances/host.ts
 import { sourceFields, statusCause } from '../../domain/instances/registration-source.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { drainText } from '../../format/callable-text.ts';
+import { aspectText } from '../../format/change-text.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
 import type { FallbackReport } from '../../client/traffic/remote-types.ts';
@@ -145,6 +146,28 @@ export interface ChangeJson {
   readonly timeMs?: string;
   readonly identity?: string;
   readonly origin?: string;
+  readonly aspect?: string;
+}
+
+/** A change of a policy or a setting. */
+interface ServiceChangeJson
+  extends Names,
+    Readonly<Record<'detail' | 'identity' | 'key' | 'kind' | 'reason' | 'revision' | 'timeMs', string>> {
+  readonly removed: boolean;
+}
+
+export interface ChangesJson {
+  readonly changes: readonly ChangeJson[];
+  readonly serviceChanges: readonly ServiceChangeJson[];
+}
+
+export type TimelineEntry = ChangeJson | ServiceChangeJson;
+
+/** The latest first. */
+export function timelineOf(pages: readonly ChangesJson[]): TimelineEntry[] {
+  return pages
+    .flatMap(({ changes, serviceChanges }) => [...changes, ...serviceChanges])
+    .sort((a, b) => Number(b.revision) - Number(a.revision));
 }
 
 export interface ReportJson {
@@ -249,7 +272,7 @@ function failureOf(word: string): string {
 }
 
 /** Describes a change, such as `lease expired`. */
-export function changeText({ cause, instance, kind, reason: given = '' }: ChangeJson): string {
+export function changeText({ aspect, cause, instance, kind, reason: given = '' }: ChangeJson): string {
   // The members' own reason only repeats the change.
   const reason = given === checksReason ? '' : given;
   const what = wordOf(kind, 'CHANGE_KIND_');
@@ -262,6 +285,8 @@ export function changeText({ cause, instance, kind, reason: given = '' }: Change
     ...(condition.drain === undefined ? [] : ['drained']),
     ...(failure === '' ? [] : [`check fails: ${failureOf(failure)}`]),
   ];
+  const planned = aspectText(aspect, condition.drain !== undefined);
+  if (planned !== undefined) return textOf(planned, ...state, reason);
   if (what === 'updated' && state.length === 0) return textOf('healthy', reason);
   return textOf(...(what === 'updated' ? state : [what, ...state]), reason);
 }

@@ -11,13 +11,16 @@ type Texts<Field extends string> = Readonly<Record<Field, string>>;
 
 /** `rollcall.v1.Problem`. */
 export interface Problem
-  extends Texts<'endedMs' | 'evidence' | 'id' | 'kind' | 'next' | 'severity' | 'sinceMs' | 'title'> {
+  extends Texts<'endedMs' | 'evidence' | 'id' | 'key' | 'kind' | 'next' | 'severity' | 'sinceMs' | 'title'> {
   readonly subject: Texts<'host' | 'instance' | 'member' | 'name' | 'namespace' | 'service' | 'version' | 'zone'>;
   /** At most 100, and none if there is only one. */
   readonly parts: readonly Problem['subject'][];
   readonly recurrences: number;
   /** At most ten. */
   readonly services: readonly string[];
+  readonly affected: readonly { readonly service: string; readonly silenced: boolean }[];
+  readonly silence?: Texts<'identity' | 'key' | 'reason' | 'untilMs'> | null;
+  readonly changes: readonly Texts<'text' | 'timeMs'>[];
 }
 
 export type Vitals = Texts<
@@ -121,6 +124,26 @@ export function causeLink({ kind, services, subject }: Problem): string {
   }
   if (kind.startsWith('sync-')) return '#/sync';
   return ['credential-expires', 'calls-denied'].includes(kind) ? '#/access' : '#/members';
+}
+
+/** The words and the commands of a next step, in turns. A backtick within shell quotes is part of a name. */
+function partsOf(next: string): string[] {
+  return next.split(/`((?:'[^']*'|\\.|[^`'\\])*)`/);
+}
+
+function adviceOf(next: string): string {
+  return partsOf(next)
+    .filter((_, i) => i % 2 === 0)
+    .join();
+}
+
+/** Words and commands in turns, without what the steps above have said already. */
+export function nextStepOf(next: string, above: readonly string[]): string[] {
+  if (next === '' || above.includes(next)) return [];
+  const advice = adviceOf(next);
+  if (!above.some((each) => adviceOf(each) === advice)) return partsOf(next);
+  const commands = partsOf(next).filter((_, i) => i % 2 === 1);
+  return commands.flatMap((command, i) => [i === 0 ? 'as above, with ' : ' and ', command]);
 }
 
 /** The instances, hosts, zones or members that it names. */

@@ -7,7 +7,14 @@ import { call, stale } from './api.ts';
 import { type Edge, edgesOf, type MapJson, type StatsJson } from './calls.ts';
 import { type ServiceHealth, serviceHealth } from './health.ts';
 import { type Live, useCall, usePoll, useServices } from './hooks.ts';
-import type { ChangeJson, DrainJson, Names, ServiceCount } from './model.ts';
+import {
+  type ChangesJson,
+  type DrainJson,
+  type Names,
+  type ServiceCount,
+  type TimelineEntry,
+  timelineOf,
+} from './model.ts';
 import { useReport } from './report.ts';
 import { type GuardJson, guardOf } from './rollout.ts';
 
@@ -97,25 +104,25 @@ export function usePolicies(names?: Names): { readonly routes: readonly RoutePol
 
 const namespacesMax = 8;
 
-/** The latest changes of the first namespaces among these services, the latest first. */
+/**
+ * The latest changes of the first namespaces among these services, the latest first.
+ *
+ * @param timeline Adds policies and settings, which change without `services`.
+ */
 export function useRecentChanges(
   services: readonly ServiceCount[] | undefined,
   pageSize: number,
-): readonly ChangeJson[] {
+  timeline: boolean = false,
+): readonly TimelineEntry[] {
   const namespaces = [...new Set(services?.map(({ namespace }) => namespace))].slice(0, namespacesMax).sort();
-  const load = async (): Promise<ChangeJson[]> => {
-    const changes: ChangeJson[] = [];
-    for (const namespace of namespaces) {
-      const page = await call<{ changes: ChangeJson[] }>('registry/list-changes', {
-        namespace,
-        pageSize,
-        ...stale,
-      });
-      for (const change of page.changes) changes.push(change);
-    }
-    return changes.sort((a, b) => Number(b.revision) - Number(a.revision));
+  const load = async (): Promise<TimelineEntry[]> => {
+    const pages: ChangesJson[] = [];
+    for (const namespace of namespaces)
+      pages.push(await call<ChangesJson>('registry/list-changes', { namespace, pageSize, timeline, ...stale }));
+    return timelineOf(pages);
   };
-  return usePoll(namespaces.join(), load, { revision: services, everyMs: 2 * scanIntervalMs(services) }).value ?? [];
+  const revision = timeline ? undefined : services;
+  return usePoll(namespaces.join(), load, { revision, everyMs: 2 * scanIntervalMs(services) }).value ?? [];
 }
 
 /** The revision at which the cluster was restored, if it was. */

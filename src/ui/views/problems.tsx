@@ -41,7 +41,7 @@ export function Problems() {
       {report.open.length === 0 && <NoProblems report={report} />}
       {report.open.length > 0 && open.length === 0 && <p class="card empty">No open problem matches.</p>}
       <ProblemCard title="Open" problems={open} max={20} isDetailed />
-      <ProblemCard title="Ended in the last 15 minutes" problems={report.ended.filter(matches)} max={10} isDetailed />
+      <ProblemCard title="Ended in the last day" problems={report.ended.filter(matches)} max={10} isDetailed />
     </Page>
   );
 }

@@ -109,7 +109,7 @@ describe('the page', () => {
     await act(page, 'End…');
     await page.getByRole('textbox', { name: 'Reason' }).fill('repaired');
     await page.keyboard.press('Enter');
-    await expectText('healthy: repaired');
+    await expectText('drain ended: repaired');
   });
 
   it('has no default drain, confirms one that leaves nothing, and keeps its target during a rollout', async () => {
@@ -319,6 +319,34 @@ describe('the page', () => {
     expect(await page.getByText(script, { exact: true }).count()).toBe(4);
     expect(await page.locator('main img, script:not([src])').count()).toBe(0);
     expect(await page.title()).toBe(`${hostile} · Rollcall`);
+  });
+
+  it('adds settings and policies to the timelines while no instance changes, and shows no value', async () => {
+    await register('timed', 'timed-1');
+    for (const [view, name, percent] of [
+      ['service/default/timed', 'History', 10],
+      ['', 'Recent changes', 20],
+    ] as const) {
+      await open(view);
+      const card = page.getByRole('region', { name });
+      await card.getByRole('link', { name: 'timed-1' }).waitFor();
+      await setKey(`timed/pool${percent}`, 'hunter2');
+      const link = card.getByRole('link', { name: `timed/pool${percent}` });
+      expect(await link.getAttribute('href')).toBe(`#/configuration/default/timed%2Fpool${percent}`);
+      await post('traffic/set-policy', { service: 'timed', route: { shares: [{ version: 'v2', percent }] } });
+      await card.getByText(`route changed: v2=${percent}`).waitFor();
+      expect(await card.textContent()).not.toMatch(/hunter2|healthy/);
+    }
+    await post('traffic/set-policy', { service: 'timed', route: {} });
+  });
+
+  it('links only web addresses in metadata', async () => {
+    const runbook = 'https://wiki.example/run?book=1';
+    const metadata = { runbook, a: 'javascript:alert(1)', b: '//wiki.example', c: `see ${runbook}`, d: 'http://[' };
+    await register('linked', 'linked-1', { metadata });
+    await open('service/default/linked/linked-1');
+    const link = page.getByRole('region', { name: 'Metadata' }).getByRole('link');
+    expect([await link.getAttribute('href'), await link.getAttribute('rel')]).toEqual([runbook, 'noopener noreferrer']);
   });
 
   it('pages through 10,000 instances and finds one', async () => {

@@ -87,6 +87,7 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
     const graph = page.getByRole('region', { name: 'Graph' });
     await graph.waitFor();
     expect(await graph.getByRole('link').count()).toBe(40);
+    expect(await page.getByRole('button', { pressed: true }).textContent()).toBe('1 min');
     expect(await graph.locator('.edge.bad text').allTextContents()).toEqual(['100% fail', '100% fail']);
     expect(await graph.locator('.edge.fair text').allTextContents()).toEqual([
       expect.stringMatching(/% fail$/),
@@ -130,6 +131,31 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
       expect(await faultsOf(page)).toEqual([]);
     }
     await page.close();
+  });
+
+  it('silences a problem unless old members would ignore it, and ends the silence', async () => {
+    const { client, expectText, open, page } = ui;
+    const silenced = async (): Promise<string[]> =>
+      (await client.problems()).problems.flatMap(({ silence }) => silence?.key ?? []);
+    await open('service/default/fraud');
+    await page.getByRole('heading', { name: 'fraud' }).waitFor();
+    await act(page, 'Silence…');
+    await page.getByLabel('Reason').fill('<b>known');
+    await expectText("rollcall problems fraud --kind calls-fail --silence 1h --reason '<b>known'");
+    await page.route(/cluster\/status/, async (route) =>
+      route.fulfill({ json: { ...((await (await route.fetch()).json()) as object), featureLevel: '10' } }),
+    );
+    await act(page, 'Silence');
+    await expectText('Nothing was silenced');
+    expect(await silenced()).toEqual([]);
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    await page.getByRole('combobox', { name: 'Kind' }).selectOption('All kinds');
+    await act(page, 'Silence');
+    await expectText(/^Silenced by anonymous until .*: <b>known$/);
+    expect(await silenced()).toEqual(['service/default/fraud']);
+    await act(page, 'End silence…', 'End the silence');
+    await page.getByRole('button', { name: 'Silence…', exact: true }).waitFor();
+    expect(await silenced()).toEqual([]);
   });
 
   it('drains a host, after which it is no problem, and ends that drain', async () => {
@@ -218,6 +244,10 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
     await act(page, 'Sign in');
     await expectText(/^1 problem$/);
     expect(await page.getByRole('main').textContent()).not.toMatch(/ledger|payments|fraud|node-07/);
+    await act(page, 'Silence…');
+    await page.getByLabel('Reason').fill('known');
+    await act(page, 'Silence');
+    await expectText('you need "configure" for the key rollcall-silences/service/default/invoices/');
     await open('service/default/invoices/invoices-1');
     await expectText(/^the response has a bad status, \d+s ago/);
   });

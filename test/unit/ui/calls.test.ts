@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { noReasons } from '../../../src/domain/call-reasons.ts';
 import { lateStarter } from '../../../src/format/late-start.ts';
-import { unservedTone } from '../../../src/ui/data/calls.ts';
+import { unservedTone, versionlessLabel } from '../../../src/ui/data/calls.ts';
 
 it.each([
   [{}, 'neutral'],
@@ -23,3 +23,17 @@ it.each([
   const members = seconds.map((each, i) => ({ memberId: `m${i}`, uptimeMs: 1_000 * each }));
   expect(lateStarter(members, 900_000)?.memberId).toBe(memberId);
 });
+
+it.each([
+  [true, 0, undefined, 'no version'],
+  [false, 1, 5, 'no instance found'],
+  [false, 1, undefined, 'no instance found'],
+  [false, 1, 0, 'version unknown'],
+  [false, 0.5, 5, 'version unknown'],
+])(
+  'names calls without a version: running %s, errors %s, no instance %s',
+  (isRunning, errorRatio, noInstance, label) => {
+    const recent = noInstance === undefined ? undefined : { calls: 5, reasons: { ...noReasons, noInstance } };
+    expect(versionlessLabel(isRunning, { errorRatio }, recent)).toBe(label);
+  },
+);

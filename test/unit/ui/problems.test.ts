@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { hostHealth, serviceHealth, zoneHealth } from '../../../src/ui/data/health.ts';
 import {
   causeLink,
+  nextStepOf,
   type ProblemsJson,
   problemsOfInstance,
   reportOf,
@@ -92,4 +93,11 @@ it.each([
   ['of-a-later-version', {}, '#/members'],
 ])('links %s of %j', (kind, subject, link) => {
   expect(causeLink(problemOf(kind, subject))).toBe(link);
+});
+
+it('gives the same advice once, and then only its commands', () => {
+  const above = ['repair it; see `rollcall explain a`'];
+  expect(nextStepOf('repair it; see `rollcall explain a`', above)).toEqual([]);
+  expect(nextStepOf('repair it; see `rollcall explain b`', above)).toEqual(['as above, with ', 'rollcall explain b']);
+  expect(nextStepOf('see `rollcall map b`', above)).toEqual(['see ', 'rollcall map b', '']);
 });

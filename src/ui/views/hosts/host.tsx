@@ -24,7 +24,7 @@ export function Host({ host }: { readonly host: string }) {
   const total = services.reduce((sum, each) => sum + each.instances, 0);
   const drains = useDrains().filter(({ drain }) => drain.selector?.host === host);
   const changes = useRecentChanges(all.value, 100).filter(
-    (each) => instanceOf(each.instance ?? each.removedInstance ?? {}).host === host,
+    (each) => !('removed' in each) && instanceOf(each.instance ?? each.removedInstance ?? {}).host === host,
   );
   const missing = services.reduce((sum, each) => sum + (each.missing ?? 0), 0);
   return (

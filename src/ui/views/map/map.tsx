@@ -9,7 +9,7 @@ import { type Edge, isService, labelOf } from '../../data/calls.ts';
 import { compare, useDebounced } from '../../data/hooks.ts';
 import { linkOf } from '../../data/links.ts';
 import { commandOf, nameOf, type Names, targetOf } from '../../data/model.ts';
-import { useEdges, useHealth } from '../../data/queries.ts';
+import { presentMs, useEdges, useHealth } from '../../data/queries.ts';
 import { useReport } from '../../data/report.ts';
 import { useParameter } from '../../data/route.ts';
 import { counted, numberText } from '../../data/text.ts';
@@ -48,7 +48,8 @@ const securityColumn: Column<Edge> = {
 /** The service map. With a service, only its callers and dependencies. */
 export function CallMap({ names }: { readonly names: Names }) {
   const focus = names.service && targetOf(names);
-  const windowMs = useWindowMs();
+  // The period of the problems, so that both show the same share of errors.
+  const windowMs = useWindowMs(presentMs);
   const health = useHealth({ withCalls: false });
   const map = useEdges(names, windowMs);
   const [text, [status]] = [useDebounced(useSearch()), useParameter('status')];
@@ -79,7 +80,7 @@ export function CallMap({ names }: { readonly names: Names }) {
         <>
           <Search label="Search services" />
           <Choice label="Status" all="Any status" values={['problems']} />
-          <WindowChoice />
+          <WindowChoice defaultMs={presentMs} />
         </>
       }
     >

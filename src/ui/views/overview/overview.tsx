@@ -24,7 +24,7 @@ export function Overview({ fallbacks }: { readonly fallbacks: readonly FallbackR
   const { counts, stats, trouble, value } = useHealth({ withCalls: true });
   const services = value ?? [];
   const report = useReport();
-  const changes = useRecentChanges(counts, 20);
+  const changes = useRecentChanges(counts, 20, true);
   const drains = useDrains();
   // A member that cannot list the services may still say why.
   const live = { value: value ?? (trouble && report.open[0]), trouble };
@@ -45,10 +45,10 @@ export function Overview({ fallbacks }: { readonly fallbacks: readonly FallbackR
       ))}
       <div class="columns">
         <div class="stack">
-          <ProblemCard problems={report.open} max={8} actions={viewAll} />
+          <ProblemCard problems={report.open} max={8} actions={viewAll} isBrief />
           {isNew ? <Welcome /> : report.open.length === 0 && <NoProblems report={report} />}
-          <ProblemCard title="Ended problems" problems={report.ended} actions={viewAll} />
           {services.length > 0 && <Busiest services={services} />}
+          <ProblemCard title="Ended problems" problems={report.ended} actions={viewAll} />
         </div>
         <div class="stack">
           <Routes />

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { originOf } from '../../../domain/instances/copy-marks.ts';
 import { checkLimits } from '../../../domain/limits/check-limits.ts';
 import { formatAge } from '../../../base/text/duration.ts';
@@ -10,7 +11,7 @@ import { ListGaps, ProblemCard } from '../../components/problems.tsx';
 import { Badge, StatusIcon } from '../../components/status.tsx';
 import { call, stale } from '../../data/api.ts';
 import { useCall, useInstances } from '../../data/hooks.ts';
-import { linkOf, linkTo } from '../../data/links.ts';
+import { isWebUrl, linkOf, linkTo } from '../../data/links.ts';
 import {
   addressOf,
   checkFailureText,
@@ -215,7 +216,9 @@ function Registration({ host, json: { spec = {} } }: Instance) {
       </Card>
       {Object.keys(metadata).length > 0 && (
         <Card title="Metadata">
-          <Facts facts={Object.entries(metadata).map(([key, text]) => [key, text || '–'])} />
+          <Facts
+            facts={Object.entries(metadata).map(([key, text]) => [key, <MetadataValue key={key} text={text} />])}
+          />
         </Card>
       )}
     </>
@@ -245,5 +248,14 @@ function DeregisterForm({
         This removes the instance, and leaves {remaining} healthy. <code>rollcall undo</code> can restore it.
       </p>
     </ChangeForm>
+  );
+}
+
+function MetadataValue({ text }: { readonly text: string }): ComponentChildren {
+  if (!isWebUrl(text)) return text || '–';
+  return (
+    <a href={text} target="_blank" rel="noopener noreferrer">
+      {text}
+    </a>
   );
 }

@@ -75,7 +75,7 @@ export function Service({ names }: { readonly names: Names }) {
         </InstanceTable>
       ),
     neighbours: <Neighbours key="neighbours" names={names} />,
-    history: <History key="history" names={names} revision={live.value} />,
+    history: <History key="history" names={names} />,
   };
   return (
     <Page

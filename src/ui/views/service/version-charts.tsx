@@ -13,12 +13,15 @@ const openSteps = 2;
 /** @param versions Their order gives the colours. */
 export function VersionCharts({
   stats,
+  versionless,
   versions,
 }: {
   readonly stats: StatsJson;
   readonly versions: readonly string[];
+  /** The label of the calls without a version. */
+  readonly versionless: string;
 }) {
-  const charts = useMemo(() => chartsOf(stats, versions), [stats, JSON.stringify(versions)]);
+  const charts = useMemo(() => chartsOf(stats, versions, versionless), [stats, versionless, JSON.stringify(versions)]);
   const members = useReport().members.map(({ memberId, uptimeMs }) => ({ memberId, uptimeMs: Number(uptimeMs) }));
   const late = lateStarter(members, Date.now() - 1_000 * (charts[0]?.times[0] ?? Infinity));
   // The step in which it started is incomplete too.
@@ -36,7 +39,7 @@ export function VersionCharts({
   );
 }
 
-function chartsOf(stats: StatsJson, versions: readonly string[]): ChartProps[] {
+function chartsOf(stats: StatsJson, versions: readonly string[], versionless: string): ChartProps[] {
   const stepSeconds = Number(stats.stepMs) / 1_000;
   const measured = stats.versions.toSorted((a, b) => versions.indexOf(a.version) - versions.indexOf(b.version));
   const totals = (measured[0]?.steps ?? []).map((_, i) =>
@@ -56,7 +59,7 @@ function chartsOf(stats: StatsJson, versions: readonly string[]): ChartProps[] {
     times,
     isRatio: format === percentText,
     lines: measured.map(({ steps, version }) => ({
-      label: version || 'no version',
+      label: version || versionless,
       colour: colourOf(versions.indexOf(version)),
       values: steps
         .map(valueOf)

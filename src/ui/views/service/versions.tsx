@@ -7,7 +7,7 @@ import { Card } from '../../components/page.tsx';
 import { reasonColumns, recentColumns } from '../../components/recent-columns.tsx';
 import { GapsNote } from '../../components/status.tsx';
 import { type Column, figureColumns, latencyColumn, Table } from '../../components/table.tsx';
-import { type Figures, figuresOf, type StatsJson } from '../../data/calls.ts';
+import { type Figures, figuresOf, type StatsJson, versionlessLabel } from '../../data/calls.ts';
 import type { Live } from '../../data/hooks.ts';
 import { percentText } from '../../data/text.ts';
 import { colourOf } from './chart.tsx';
@@ -45,7 +45,12 @@ export function Versions({ mayOperate, recent, stats, ...routing }: VersionsProp
     figures: figuresOf(measured.filter((each) => each.version === version)),
   }));
   const total = figuresOf(measured);
-  const columns = [...columnsOf(versions, total, policy !== undefined), ...reasonColumns(rows, (row) => row.recent)];
+  const bare = rows.find(({ version }) => version === '');
+  const versionless = versionlessLabel(!!bare?.planned?.registered, bare?.figures, bare?.recent);
+  const columns = [
+    ...columnsOf(versions, versionless, total, policy !== undefined),
+    ...reasonColumns(rows, (row) => row.recent),
+  ];
   const nowMs = Date.now();
   return (
     <>
@@ -60,7 +65,7 @@ export function Versions({ mayOperate, recent, stats, ...routing }: VersionsProp
           pageSize={8}
           empty="No version is running."
         />
-        {stats.value && total && <VersionCharts stats={stats.value} versions={versions} />}
+        {stats.value && total && <VersionCharts stats={stats.value} versions={versions} versionless={versionless} />}
         {stats.value && !total && (
           <p class="card-foot">
             No calls were reported in this time. The client libraries and the gateway report theirs.
@@ -96,7 +101,12 @@ export function Versions({ mayOperate, recent, stats, ...routing }: VersionsProp
   );
 }
 
-function columnsOf(versions: readonly string[], total: Figures | undefined, isRouted: boolean): Column<Row>[] {
+function columnsOf(
+  versions: readonly string[],
+  versionless: string,
+  total: Figures | undefined,
+  isRouted: boolean,
+): Column<Row>[] {
   const { median, p99 } = recentColumns(({ recent }: Row) => recent);
   return [
     {
@@ -104,7 +114,7 @@ function columnsOf(versions: readonly string[], total: Figures | undefined, isRo
       cell: ({ version }) => (
         <span class="named">
           <i class="swatch" style={{ background: colourOf(versions.indexOf(version)) }} />
-          {version || 'no version'}
+          {version || versionless}
         </span>
       ),
     },

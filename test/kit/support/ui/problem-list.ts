@@ -33,6 +33,9 @@ export function problemOf(
     parts: [],
     recurrences: 0,
     services: [],
+    key: '',
+    affected: [],
+    changes: [],
     ...more,
   };
 }
