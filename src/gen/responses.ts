@@ -1744,6 +1744,7 @@ export interface Problem {
   readonly affected: readonly ProblemService[];
   readonly silence: Silence | undefined;
   readonly changes: readonly ProblemChange[];
+  readonly agedOut: boolean;
 }
 
 export function writeProblem(writer: WireWriter, message: Problem): void {
@@ -1764,6 +1765,7 @@ export function writeProblem(writer: WireWriter, message: Problem): void {
   for (const item of message.affected) { writeProblemService(writer.beginMessage(15), item); writer.endMessage(); }
   if (message.silence !== undefined) { writeSilence(writer.beginMessage(16), message.silence); writer.endMessage(); }
   for (const item of message.changes) { writeProblemChange(writer.beginMessage(17), item); writer.endMessage(); }
+  writer.bool(18, message.agedOut);
 }
 
 export interface AffectedService {

@@ -8069,6 +8069,9 @@ export namespace rollcall {
             /** Problem changes. */
             changes: rollcall.v1.ProblemChange.$Properties[];
 
+            /** Problem agedOut. */
+            agedOut: boolean;
+
             /**
              * Creates a new Problem instance using the specified properties.
              * @param [properties] Properties to set
@@ -8151,6 +8154,9 @@ export namespace rollcall {
 
                 /** Problem changes */
                 changes?: (rollcall.v1.ProblemChange.$Properties[]|null);
+
+                /** Problem agedOut */
+                agedOut?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

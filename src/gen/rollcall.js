@@ -11330,6 +11330,7 @@ export const rollcall = $root.rollcall = (() => {
             Problem.prototype.affected = $util.emptyArray;
             Problem.prototype.silence = null;
             Problem.prototype.changes = $util.emptyArray;
+            Problem.prototype.agedOut = false;
 
             Problem.create = function(properties) {
                 return new Problem(properties);
@@ -11380,6 +11381,8 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.changes != null && message.changes.length)
                     for (let i = 0; i < message.changes.length; ++i)
                         $root.rollcall.v1.ProblemChange.encode(message.changes[i], writer.uint32(138).fork(), _depth + 1).ldelim();
+                if (message.agedOut != null && $Object.hasOwnProperty.call(message, "agedOut") && message.agedOut !== false)
+                    writer.uint32(144).bool(message.agedOut);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -11554,6 +11557,15 @@ export const rollcall = $root.rollcall = (() => {
                             if (!(message.changes && message.changes.length))
                                 message.changes = [];
                             message.changes.push($root.rollcall.v1.ProblemChange.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 18: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.agedOut = value;
+                            else
+                                delete message.agedOut;
                             continue;
                         }
                     }

@@ -29,8 +29,8 @@ export interface GroupState {
   readonly alerts: readonly TrackedAlert[];
 }
 
-/** Members that have all restarted find most of their problems again within this time. */
-const unlistedAfterMs = 5 * 60_000;
+/** A problem that may return must be gone this long. Members that have all restarted find most again in this time. */
+const doubtMs = 5 * 60_000;
 
 export class AlertGroup {
   readonly #timing: Timing;
@@ -62,7 +62,9 @@ export class AlertGroup {
     for (const [id, alert] of this.#alerts) {
       const sighting = present.get(subjectOf(alert));
       if (sighting?.state === 'open' && idOf(sighting) === id) continue;
-      if (!alert.isTold && (sighting !== undefined || computedMs > 0)) this.#alerts.delete(id);
+      // One that keeps returning is worth a message, however short each time is.
+      const isOver = sighting !== undefined || (computedMs > 0 && alert.problem.recurrences === 0);
+      if (!alert.isTold && isOver) this.#alerts.delete(id);
       else if (sighting === undefined)
         this.#alerts.set(id, { ...alert, state: this.#stateOfAbsent(alert, observation, absentMs, nowMs) });
       else
@@ -109,10 +111,11 @@ export class AlertGroup {
   ): TrackedAlert['state'] {
     const subject = subjectOf(alert);
     const hasEnded = (endedMs.get(subject) ?? 0) > alert.seenMs;
-    if (!hasEnded && !isComplete) return alert.state;
+    if (!alert.isTold || (!hasEnded && !isComplete)) return alert.state;
     const sinceMs = this.#absentMs.get(subject) ?? nowMs;
     absentMs.set(subject, sinceMs);
-    if (nowMs - sinceMs < (hasEnded ? this.#timing.waitMs : unlistedAfterMs)) return alert.state;
+    if (nowMs - sinceMs < (hasEnded && alert.problem.recurrences === 0 ? this.#timing.waitMs : doubtMs))
+      return alert.state;
     return hasEnded ? 'resolved' : 'unlisted';
   }
 }

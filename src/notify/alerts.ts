@@ -5,7 +5,8 @@ import { topicOf } from '../domain/problems/symptom-kinds.ts';
 export type Severity = 'critical' | 'warning';
 
 /** What a message says about a problem. */
-export interface Summary extends Pick<Problem, 'evidence' | 'id' | 'kind' | 'next' | 'sinceMs' | 'title'> {
+export interface Summary
+  extends Pick<Problem, 'evidence' | 'id' | 'kind' | 'next' | 'recurrences' | 'sinceMs' | 'title'> {
   readonly changes: readonly string[];
 }
 
@@ -38,6 +39,8 @@ export interface Observation {
   readonly isComplete: boolean;
 }
 
+type Texts = Pick<Summary, 'evidence' | 'next' | 'title'>;
+
 /** A new leader or a restart needs less. */
 const toleratedMs = 30_000;
 const ranks = { open: 0, lowered: 2, silenced: 4, critical: 0, warning: 1 } as const;
@@ -60,7 +63,7 @@ export class Observer {
   observe(result: ProblemsListed | Error, nowMs: number): Observation {
     const { computedMs = 0, gaps = [], problems = [] } = result instanceof Error ? {} : result;
     const [present, endedMs] = [new Map<string, Sighting>(), new Map<string, number>()];
-    for (const problem of problems) {
+    for (const problem of problems.filter(({ agedOut }) => !agedOut)) {
       for (const each of sightingsOf(problem, this.#filter)) {
         const subject = subjectOf(each);
         const known = present.get(subject);
@@ -68,17 +71,14 @@ export class Observer {
         else if (known === undefined || rankOf(each) < rankOf(known)) present.set(subject, each);
       }
     }
-    const note = (
-      kind: 'unreadable' | 'incomplete',
-      trouble: Omit<Summary, 'id' | 'kind' | 'sinceMs'> | false,
-    ): void => {
+    const note = (kind: 'unreadable' | 'incomplete', trouble: Texts | false): void => {
       const name = { service: '', topic: kind };
       if (trouble === false) {
         this.#goodMs[kind] = nowMs;
         endedMs.set(subjectOf(name), Infinity);
       }
       if (trouble === false || nowMs - this.#goodMs[kind] < toleratedMs) return;
-      const problem = { id: kind, kind, sinceMs: this.#goodMs[kind], ...trouble };
+      const problem = { id: kind, kind, sinceMs: this.#goodMs[kind], recurrences: 0, changes: [], ...trouble };
       const severity = kind === 'unreadable' ? 'critical' : 'warning';
       present.set(subjectOf(name), { state: 'open', severity, problem, ...name });
     };
@@ -97,7 +97,8 @@ function rankOf({ severity, state }: Sighting): number {
 
 function* sightingsOf(of: Problem, filter: Filter): Generator<Sighting> {
   const { affected = [], changes = [], evidence, id, kind, next, parts, services, silence, sinceMs, title } = of;
-  const problem = { id, kind, title, evidence, next, sinceMs, changes: changes.map(({ text }) => text) };
+  const { recurrences } = of;
+  const problem = { id, kind, title, evidence, next, sinceMs, recurrences, changes: changes.map(({ text }) => text) };
   // Members before 0.3.0 name only some of the services.
   const named = new Set([
     ...services,
@@ -121,21 +122,22 @@ export function matches({ targets }: Pick<Filter, 'targets'>, service: string): 
   return targets.length === 0 || targets.some(fits);
 }
 
-function unreadable(error: Error): Omit<Summary, 'id' | 'kind' | 'sinceMs'> {
-  const isSilent = 'reason' in error && error.reason === 'UNREACHABLE';
+export function isUnreachable(error: Error): boolean {
+  return 'reason' in error && error.reason === 'UNREACHABLE';
+}
+
+function unreadable(error: Error): Texts {
   return {
-    title: isSilent ? 'no member responds' : 'the list of problems cannot be read',
+    title: isUnreachable(error) ? 'no member responds' : 'the list of problems cannot be read',
     evidence: error.message,
     next: 'run `rollcall status` where the notifier runs; until then, it reports no other problem',
-    changes: [],
   };
 }
 
-function incomplete(gaps: readonly string[]): Omit<Summary, 'id' | 'kind' | 'sinceMs'> {
+function incomplete(gaps: readonly string[]): Texts {
   return {
     title: 'problems may be missing',
     evidence: gaps.slice(0, 3).join('; '),
     next: 'see `rollcall status`',
-    changes: [],
   };
 }

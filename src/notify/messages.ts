@@ -5,7 +5,7 @@ import { printable } from '../base/text/printable.ts';
 import { counted, listText } from '../base/text/quantities.ts';
 import { shortName } from '../format/map-text.ts';
 import { isNews, type TrackedAlert } from './alert-group.ts';
-import type { Severity, Summary } from './alerts.ts';
+import { type Severity, subjectOf, type Summary } from './alerts.ts';
 
 const headings = {
   new: 'new',
@@ -33,6 +33,8 @@ const textLengthMax = 3_500;
 const problemLengthMax = 1_200;
 /** Alertmanager keeps an alert this long without news, which covers a restart of the notifier. */
 const alertKeptMs = 15 * 60_000;
+/** Alertmanager ignores an end that its own clock has not reached. */
+const skewMs = 30_000;
 
 /** Undefined: there is nothing to say. */
 export function notificationOf(
@@ -40,7 +42,12 @@ export function notificationOf(
   cluster: string,
   nowMs: number,
 ): Notification | undefined {
-  const shown = alerts.filter((each) => each.state === 'open' || isNews(each));
+  const fallen = new Set(
+    alerts.filter((each) => each.state === 'replaced' && each.severity === 'critical').map(subjectOf),
+  );
+  const shown = alerts
+    .filter((each) => each.state === 'open' || isNews(each))
+    .map((each) => (fallen.has(subjectOf(each)) ? { ...each, isTold: true } : each));
   const order = Object.keys(headings);
   const problems = Array.from(
     groupBy(shown, ({ problem, state }) => `${state} ${problem.id}`).values(),
@@ -71,15 +78,15 @@ function problemOf(own: readonly [TrackedAlert, ...TrackedAlert[]]): NotifiedPro
 }
 
 function textOf(problem: NotifiedProblem, nowMs: number): string {
-  const { changes, evidence, next, services, severity, sinceMs, state, title } = problem;
+  const { changes, evidence, next, recurrences, services, severity, sinceMs, state, title } = problem;
   // Only some services of a problem may have recovered.
   const scope = services.length > 0 && !services.every((each) => title.includes(shortName(each)));
   const lines =
     state === 'new' || state === 'open'
       ? [
-          `${severity}: ${title} (for ${formatAge(Math.max(0, nowMs - sinceMs))})`,
+          `${severity}: ${title} (for ${formatAge(Math.max(0, nowMs - sinceMs))}${recurrences > 0 ? `, ${recurrences + 1} times` : ''})`,
           evidence,
-          ...changes.map((change) => `before it: ${change}`),
+          ...changes.map((change) => `change: ${change}`),
           `next: ${next}`,
         ]
       : [`${headings[state]}: ${title}`, scope ? `for ${listText(services.map(shortName))}` : ''];
@@ -106,7 +113,7 @@ export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: strin
   return alerts.map(({ problem, service: target, severity, state, topic }) => {
     const { changes, evidence, kind, next, sinceMs, title } = problem;
     const [namespace, service] = target.split('/');
-    const description = [evidence, ...changes.map((change) => `before it: ${change}`), `next: ${next}`];
+    const description = [evidence, ...changes.map((change) => `change: ${change}`), `next: ${next}`];
     return {
       labels: { alertname: 'Rollcall', cluster, severity, topic, ...(service !== undefined && { namespace, service }) },
       annotations: {
@@ -115,9 +122,8 @@ export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: strin
         kind,
         state,
       },
-      // The members' clock may be ahead.
-      startsAt: new Date(Math.min(sinceMs, nowMs - 1)).toISOString(),
-      endsAt: new Date(state === 'open' ? nowMs + alertKeptMs : nowMs).toISOString(),
+      startsAt: new Date(Math.min(sinceMs, nowMs - skewMs)).toISOString(),
+      endsAt: new Date(state === 'open' ? nowMs + alertKeptMs : nowMs - skewMs).toISOString(),
     };
   });
 }

@@ -116,7 +116,7 @@ class Delivery {
 /** Sends one alert that ends by itself. Resolves with each target's error, or undefined. */
 export function sendTest({ clock, cluster, filter, targets }: NotifierOptions): Promise<(Error | undefined)[]> {
   const texts = { title: 'this is a test of `rollcall notify`', evidence: '', next: 'nothing', changes: [] };
-  const problem = { id: 'test', kind: 'test', sinceMs: clock.wallMs(), ...texts };
+  const problem = { id: 'test', kind: 'test', sinceMs: clock.wallMs(), recurrences: 0, ...texts };
   const service = filter.targets[0]?.replace(/\*$/, 'test') ?? '';
   const alert = {
     service,

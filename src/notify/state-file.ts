@@ -14,6 +14,7 @@ const problem = z.object({
   evidence: text,
   next: text,
   sinceMs: timeMs,
+  recurrences: z.int(),
   changes: z.array(text),
 });
 const alert = z.object({

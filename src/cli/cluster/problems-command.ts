@@ -103,7 +103,7 @@ function summaryOf(listed: ProblemsListed, service: string | undefined): string 
 }
 
 function linesOf(
-  { changes = [], endedMs, evidence, kind, next, recurrences, severity, silence, sinceMs, title }: Problem,
+  { agedOut, changes = [], endedMs, evidence, kind, next, recurrences, severity, silence, sinceMs, title }: Problem,
   nowMs: number,
   explainsEnded: boolean,
 ): string[] {
@@ -111,11 +111,15 @@ function linesOf(
   const again = recurrences === 0 ? '' : `, ${recurrences + 1} times`;
   const details = [
     ...(evidence ? [`  ${evidence}`] : []),
-    ...changes.map(({ text, timeMs }) => `  before it: ${text} (${age(timeMs)} ago)`),
+    ...changes.map(({ text, timeMs }) => `  change: ${text} (${age(timeMs)} ago)`),
   ];
   if (endedMs > 0) {
     const span = explainsEnded ? [`  ${severity}, for ${formatAge(Math.max(0, endedMs - sinceMs))}`, ...details] : [];
-    return ['', `ended: ${title} (${kind}, until ${age(endedMs)} ago${again})`, ...span];
+    return [
+      '',
+      `ended: ${title} (${kind}, until ${age(endedMs)} ago${again}${agedOut ? '; not replaced' : ''})`,
+      ...span,
+    ];
   }
   return [
     '',

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { checkService, isNamespace } from '../../client/input-checks.ts';
 import type { ProblemsListed } from '../../client/types.ts';
 import { expandPath } from '../../daemon/config/data-directory.ts';
-import { type Filter, matches, type Severity } from '../../notify/alerts.ts';
+import { type Filter, isUnreachable, matches, type Severity } from '../../notify/alerts.ts';
 import { httpSender } from '../../notify/http-targets.ts';
 import { notificationOf } from '../../notify/messages.ts';
 import {
@@ -86,8 +86,9 @@ async function readList(context: CliContext): Promise<ProblemsListed | Error> {
       ).catch((error: Error) => error),
     ),
   );
+  // A rejection says more than a member that is down.
   const breadth = (each: ProblemsListed | Error): number =>
-    each instanceof Error ? -1 : (each.members?.length ?? 0) - each.gaps.length / 1_000;
+    each instanceof Error ? -1 - Number(isUnreachable(each)) : (each.members?.length ?? 0) - each.gaps.length / 1_000;
   return results.reduce((a, b) => (breadth(b) > breadth(a) ? b : a));
 }
 

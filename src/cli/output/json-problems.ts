@@ -23,7 +23,7 @@ const silence = part('silence', {
 
 const problemChanges = list(
   part('problem-change', { timeMs: count('Unix milliseconds'), text: text('for people') }),
-  'up to 4 changes of its services just before it began, the latest first',
+  'up to 8 changes of its services just before it began or spread, the latest first',
 );
 
 export const listedProblem = part('listed-problem', {
@@ -51,6 +51,7 @@ export const listedProblem = part('listed-problem', {
   ).optional(),
   silence: silence.nullable().optional().describe('set while silences cover the whole problem'),
   changes: problemChanges.optional(),
+  agedOut: flag('it has ended only by its age: the lost instances have not returned').optional(),
 });
 
 export const gaps = list(z.string(), 'what the list of problems may lack');
@@ -91,6 +92,7 @@ const notifiedProblem = part('notified-problem', {
   evidence: text('for people; may be empty'),
   next: text('what to do about it'),
   sinceMs: count('Unix milliseconds'),
+  recurrences: count('how often it has ended and come back'),
   changes: list(z.string(), 'what has changed just before'),
 });
 

@@ -45,6 +45,8 @@ export interface Problem {
     readonly severity: ProblemSeverity;
     readonly silenced: boolean;
   }[];
+  /** It has ended only by its age: the lost instances have not returned. */
+  readonly agedOut?: boolean;
   /** Set while silences cover the whole problem. */
   readonly silence?: {
     readonly key: string;
@@ -52,7 +54,7 @@ export interface Problem {
     readonly reason: string;
     readonly identity: string;
   } | null;
-  /** Up to 4 changes of its services just before it began, the latest first. */
+  /** Up to 8 changes of its services just before it began or spread, the latest first. */
   readonly changes?: readonly { readonly timeMs: number; readonly text: string }[];
 }
 

@@ -1,4 +1,5 @@
 // A silence is an ordinary setting: its key says what it covers, and its value is its end. The web UI imports this.
+import { symptomKinds } from './symptom-kinds.ts';
 
 export const silenceNamespace = 'rollcall-silences';
 
@@ -35,8 +36,10 @@ export function scopesOf(
   names: Readonly<Record<(typeof silenceSubjects)[number], string>>,
 ): SilenceScope[] {
   const own = silenceSubjects.filter((subject) => names[subject] !== '');
+  // An instance that explains a service's symptom gives the problem another kind.
+  const kinds = [kind, ...Object.values(symptomKinds).flatMap((each) => (each.instance === kind ? each.service : []))];
   return [
-    ...own.flatMap((subject) => [kind, ''].map((each) => ({ subject, name: names[subject], kind: each }))),
-    { subject: 'all', name: '', kind },
+    ...own.flatMap((subject) => [...kinds, ''].map((each) => ({ subject, name: names[subject], kind: each }))),
+    ...kinds.map((each) => ({ subject: 'all' as const, name: '', kind: each })),
   ];
 }

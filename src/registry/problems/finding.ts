@@ -1,6 +1,7 @@
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { problemKinds, type ProblemKind } from '../../domain/problems/kinds.ts';
 import { symptomsByKind } from '../../domain/problems/symptom-kinds.ts';
+import { thresholds } from '../../domain/problems/thresholds.ts';
 import type * as wire from '../../gen/peer-queries.ts';
 
 /** What explains a finding. The first five explain a symptom of calls. */
@@ -95,6 +96,11 @@ export function symptomKeyOf({ kind, target }: Finding): string | undefined {
 /** It has ended so long ago that another sighting begins a new finding. */
 export function isPast({ endedMs }: Finding, nowMs: number): boolean {
   return endedMs > 0 && nowMs - endedMs >= problemLimits.returnMs;
+}
+
+/** A loss that nothing has made up for ends by its age. */
+export function hasAgedOut({ endedMs, instance, lost, sinceMs }: Finding): boolean {
+  return lost && endedMs - sinceMs >= (instance === '' ? thresholds.lostServiceMs : thresholds.recentMs);
 }
 
 export function isSymptom(of: Finding): boolean {

@@ -3,13 +3,14 @@ import { groupBy } from '../../base/group-by.ts';
 import { counted, listText } from '../../base/text/quantities.ts';
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { severities } from '../../domain/problems/kind-description.ts';
-import { descriptionOf, type ProblemKind } from '../../domain/problems/kinds.ts';
+import type { ProblemKind } from '../../domain/problems/kinds.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
 import { unmatchedTitle } from './call-texts.ts';
 import { dependenciesOf, isSlow, troublesOf } from './dependencies.ts';
 import {
   type Finding,
+  hasAgedOut,
   hasCause,
   isOutage,
   isPast,
@@ -20,7 +21,8 @@ import {
   shortName,
   symptomKeyOf,
 } from './finding.ts';
-import { latestOf } from './recent-changes.ts';
+import { checkHost, nextStep, plainStep, repairNode, rollBack } from './next-steps.ts';
+import { joinedChanges } from './recent-changes.ts';
 
 type Group = readonly [Finding, ...Finding[]];
 type Span = Pick<Problem, 'endedMs' | 'recurrences' | 'severity' | 'sinceMs'>;
@@ -79,12 +81,16 @@ export function problemsOf(findings: readonly Finding[], nowMs: number = 0): Pro
   const ended = grouped(findings.filter((each) => each.endedMs > 0 && !isPast(each, nowMs))).filter(
     ({ id, key }) => !ids.has(id) && !ids.has(key),
   );
+  const agedOut = new Set(findings.filter(hasAgedOut).map(({ endedMs, target }) => `${target} ${endedMs}`));
   const breadth = ({ services }: Problem): number => Number(services.length > 1);
   return [
     ...open.sort((a, b) => rank(a.severity) - rank(b.severity) || breadth(b) - breadth(a) || b.sinceMs - a.sinceMs),
-    ...[...ended, ...pastProblems(findings.filter((each) => isPast(each, nowMs)))].sort(
-      (a, b) => b.endedMs - a.endedMs,
-    ),
+    ...[...ended, ...pastProblems(findings.filter((each) => isPast(each, nowMs)))]
+      .sort((a, b) => b.endedMs - a.endedMs)
+      .map((each) => ({
+        ...each,
+        agedOut: each.affected.some(({ service }) => agedOut.has(`${service} ${each.endedMs}`)),
+      })),
   ];
 }
 
@@ -194,7 +200,7 @@ function merged(all: readonly [Problem, ...Problem[]]): Problem {
   // An outage has the counts of the calls itself.
   const evidence = isOutage(first) || last.instances > 0 ? first.evidence : last.evidence;
   const affected = first.affected.map((each) => ({ ...each, severity }));
-  const changes = latestOf(all.flatMap((each) => each.changes));
+  const changes = joinedChanges(all.flatMap((each) => each.changes));
   return { ...first, affected, changes, evidence, endedMs, recurrences, severity, sinceMs };
 }
 
@@ -242,10 +248,6 @@ function emptiedHostProblem(outages: Group): Problem {
   };
 }
 
-function checkHost(host: string): string {
-  return `check that machine: \`rollcall hosts ${quoteIfNeeded(host)}\`; if it is at fault, take its calls away: \`rollcall drain --host ${quoteIfNeeded(host)}\``;
-}
-
 /** The record of a Consul node, which is no service for a reader. */
 function isOfNode({ target }: Finding): boolean {
   return namesOf(target).service === nodeService;
@@ -273,10 +275,6 @@ function nodesProblem(cause: Cause, nodes: Group): Problem {
     evidence: first.evidence,
     next: repairNode(names[0] ?? ''),
   };
-}
-
-function repairNode(name: string): string {
-  return `repair the node or its check; \`GET /v1/health/node/${name}\` of Consul's API shows the checks`;
 }
 
 /** Each finding goes to the first cause that explains it. */
@@ -412,8 +410,9 @@ function common(group: Group): Omit<Problem, 'evidence' | 'id' | 'next' | 'title
   );
   return {
     affected: Array.from(byService, ([service, own]) => ({ service, severity: worstOf(own), silenced: false })),
-    changes: latestOf(changes),
+    changes: joinedChanges(changes),
     silence: undefined,
+    agedOut: false,
     kind: first.kind,
     key: problemKeyOf(group),
     subject: {
@@ -451,32 +450,6 @@ function partsOf(group: readonly Finding[]): Problem['parts'] {
     zone,
     ...namesOf(target),
   }));
-}
-
-function plainStep(of: Finding): string {
-  if (of.suspectsVersion) return rollBack(of);
-  if (of.lost)
-    return nextStep(of, `${descriptionOf(of.kind).next}; if it is retired: \`rollcall drain SERVICE --all\``);
-  if (!hasCause(of, 'unregistered')) return nextStep(of);
-  return nextStep(of, 'see who calls it: `rollcall map SERVICE`; if the name is right, `rollcall history SERVICE`');
-}
-
-function rollBack(of: Finding): string {
-  return nextStep(of, 'repair that version, or take its calls away: `rollcall drain SERVICE --version VERSION`');
-}
-
-function nextStep(
-  { instance, kind, member, target, version }: Finding,
-  text: string = descriptionOf(kind).next,
-): string {
-  const { namespace, service } = namesOf(target);
-  const values: Readonly<Record<string, string>> = {
-    ...(target !== '' && { SERVICE: namespace === 'default' ? service : `${service} --namespace ${namespace}` }),
-    ID: quoteIfNeeded(instance),
-    VERSION: quoteIfNeeded(version),
-    MEMBER: quoteIfNeeded(member),
-  };
-  return text.replace(/\b[A-Z]+\b/g, (word) => values[word] ?? word);
 }
 
 type TextField = 'host' | 'instance' | 'kind' | 'member' | 'name' | 'target' | 'version' | 'zone';

@@ -8,6 +8,8 @@ import type { RecentChange } from '../../gen/peer-queries.ts';
 import { aspectOf, serviceChanges } from '../api/registry/service-changes.ts';
 import { type Finding, keyOf, namesOf, problemLimits, shortened } from './finding.ts';
 
+type Dated = Pick<RecentChange, 'text' | 'timeMs'>;
+
 const examinedMax = 200;
 
 /**
@@ -31,10 +33,16 @@ export function withChanges(
   });
 }
 
-/** The latest of each text, the latest first. */
-export function latestOf<Change extends Pick<RecentChange, 'text' | 'timeMs'>>(all: readonly Change[]): Change[] {
+/** The changes of several findings: those before the first one, and before the last one. */
+export function joinedChanges<Change extends Dated>(all: readonly Change[]): Change[] {
+  const { changesMax } = problemLimits;
+  return latestFirst(all).filter((_, i, { length }) => i < changesMax || i >= length - changesMax);
+}
+
+/** Only the latest of each text. */
+function latestFirst<Change extends Dated>(all: readonly Change[]): Change[] {
   const byText = new Map(all.toSorted((a, b) => a.timeMs - b.timeMs).map((each) => [each.text, each]));
-  return [...byText.values()].sort((a, b) => b.timeMs - a.timeMs).slice(0, problemLimits.changesMax);
+  return [...byText.values()].sort((a, b) => b.timeMs - a.timeMs);
 }
 
 function changesSince(sinceMs: number, state: Registry, name: ServiceName): RecentChange[] {
@@ -46,7 +54,10 @@ function changesSince(sinceMs: number, state: Registry, name: ServiceName): Rece
       setting: each.key && `${each.namespace}/${each.key}`,
     }));
   const ofInstances = [...instanceChanges(sinceMs, state, name)].filter(({ timeMs }) => timeMs >= sinceMs);
-  return latestOf([...own, ...ofInstances.map((each) => ({ setting: '', ...each }))]);
+  return latestFirst([...own, ...ofInstances.map((each) => ({ setting: '', ...each }))]).slice(
+    0,
+    problemLimits.changesMax,
+  );
 }
 
 function* instanceChanges(

@@ -333,3 +333,18 @@ it('marks a problem of several services as silenced once all of them are, until 
   skipHours(1);
   expect(await silence('zone/a')).toEqual([[], undefined]);
 });
+
+it('keeps the first change of a problem that spreads, and says when it only ages out', async () => {
+  const { call, list, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3');
+  await register('web-4', {}, 5_000);
+  await register('web-5', {}, 45_000);
+  for (const keys of [['pool'], ['a', 'b', 'c', 'd']]) {
+    for (const key of keys) await call('ConfigPut', { key: `web/${key}`, value: Buffer.from('0') });
+    await pass(40);
+  }
+  expect(list().problems.map(({ changes }) => changes.at(-1)?.text)).toEqual(['setting web/pool changed, by root']);
+  skipHours(0.25);
+  await pass(15);
+  expect(list().problems).toMatchObject([{ kind: 'instances-down', agedOut: true }]);
+});

@@ -92,6 +92,28 @@ it('reports gaps, and ends a problem during them only if a member has seen it en
   ]);
 });
 
+it('reports short outages that keep returning once, and their end once', () => {
+  const { ended, pass } = notifier();
+  const messages = [0, 1, 2, 3].flatMap((recurrences) => [
+    ...pass(30, [{ ...web, recurrences }]),
+    ...pass(160, [ended({ ...web, recurrences })]),
+  ]);
+  expect(messages).toEqual(['new service-down web']);
+  expect(pass(600, [ended(web)])).toEqual(['resolved service-down web']);
+});
+
+it('does not call lost instances resolved when they leave the list by their age', () => {
+  const { ended, pass } = notifier();
+  pass(900, [zone]);
+  expect(pass(900, [{ ...ended(zone), agedOut: true }])).toEqual(['unlisted instances-down web cart']);
+});
+
+it('does not call a problem new when it falls to a warning', () => {
+  const { pass } = notifier();
+  pass(40, [web]);
+  expect(pass(600, [problem('instances-down', 'web', { severity: 'warning' })])).toEqual(['open instances-down web']);
+});
+
 it('leaves the gap of a silent member to its own problem', () => {
   expect(notifier().pass(900, [problem('silent', '')], ['member c did not respond'])).toEqual(['new silent']);
 });

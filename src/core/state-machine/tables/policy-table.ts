@@ -361,9 +361,9 @@ export function policyHistory(table: TableHistory, name: ServiceName): PolicyRec
   return policyKinds.flatMap(ofKind).sort((a, b) => placeOf(b) - placeOf(a) || b.timeMs - a.timeMs);
 }
 
-/** The retained changes of all policies, oldest first. Removals appear as empty policies. */
-export function* policyChanges(table: TableHistory): Generator<PolicyRecord> {
-  for (const { after, id, revision } of table.changes(undefined, table.floor, Infinity))
+/** The changes of all policies after a revision, oldest first. Removals appear as empty policies. */
+export function* policyChanges(table: TableHistory, since: number): Generator<PolicyRecord> {
+  for (const { after, id, revision } of table.changes(undefined, since, Infinity))
     if (after !== undefined) yield recordOf(id, after, revision);
 }
 

@@ -1,5 +1,4 @@
 // The parts of a service's timeline that are no changes of instances: its policies and its settings.
-import { groupBy } from '../../../base/group-by.ts';
 import { formatAge } from '../../../base/text/duration.ts';
 import { isSameMark } from '../../../core/state-machine/apply/apply-condition.ts';
 import {
@@ -29,31 +28,41 @@ import { zoneModes } from '../../../domain/routing/zone-loads.ts';
 import type { ServiceChange } from '../../../gen/responses.ts';
 
 interface Index {
-  readonly revision: number;
+  revision: number;
+  size: number;
   /** By `namespace/service`, and by `namespace/` for all. */
-  readonly changes: ReadonlyMap<string, readonly ServiceChange[]>;
+  readonly changes: Map<string, ServiceChange[]>;
 }
 
-/** One walk of the tables' histories serves all services, until a table changes. */
+/** Twice what the tables remember. A larger index begins again. */
+const indexedMax = 22_000;
+/** The tables' histories are not ordered by service. An index catches up with them when it is read. */
 const indexes = new WeakMap<Registry, Index>();
 
-/** Those that the tables still remember, the latest first. @param name Without a service: the whole namespace. */
+/** Those that are still remembered, the latest first. @param name Without a service: the whole namespace. */
 export function serviceChanges(state: Registry, { namespace, service }: ServiceName): ServiceChange[] {
-  const [policies, settings] = [state.table(policyTableName), state.table(configTableName)];
-  const revision = Math.max(policies.lastChangedAt, settings.lastChangedAt);
-  let index = indexes.get(state);
-  if (index?.revision !== revision) {
-    const all = [...ofPolicies(policies), ...ofSettings(settings)];
-    const changes = new Map([
-      ...groupBy(all, (each) => `${each.namespace}/${each.service}`),
-      ...groupBy(all, (each) => `${each.namespace}/`),
-    ]);
-    indexes.set(state, (index = { revision, changes }));
-  }
-  const { changes } = index;
+  const { changes } = indexOf(state);
   return (service === '' ? [''] : [service, allServices])
     .flatMap((name) => changes.get(`${namespace}/${name}`) ?? [])
     .sort((a, b) => b.revision - a.revision);
+}
+
+function indexOf(state: Registry): Index {
+  const known = indexes.get(state);
+  const index: Index = known && known.size <= indexedMax ? known : { revision: 0, size: 0, changes: new Map() };
+  indexes.set(state, index);
+  const added = [
+    ...ofPolicies(state.table(policyTableName), index.revision),
+    ...ofSettings(state.table(configTableName), index.revision),
+  ];
+  for (const each of added) {
+    for (const key of new Set([`${each.namespace}/`, `${each.namespace}/${each.service}`])) {
+      const own = index.changes.get(key) ?? [];
+      index.changes.set(key, own);
+      own.push(each);
+    }
+  }
+  return Object.assign(index, { revision: state.position.revision, size: index.size + added.length });
 }
 
 /** What an update has changed, if the members have made it for a route or a drain. */
@@ -67,8 +76,8 @@ export function aspectOf(event: ChangeEvent): 'route' | 'drain' | '' {
   return isOfDrain ? 'drain' : 'route';
 }
 
-function* ofPolicies(table: TableHistory): Generator<ServiceChange> {
-  for (const { policy, ...record } of policyChanges(table)) {
+function* ofPolicies(table: TableHistory, since: number): Generator<ServiceChange> {
+  for (const { policy, ...record } of policyChanges(table, Math.max(since, table.floor))) {
     if (policy.kind === 'remote' || policy.kind === 'trust') continue;
     const removed = isEmptyPolicy(policy);
     yield { kind: policy.kind, key: '', origin: '', removed, detail: removed ? '' : detailOf(policy), ...record };
@@ -85,8 +94,12 @@ function detailOf(policy: Policy): string {
 }
 
 /** A key belongs to the service that its first part names. No value is shown, so no secret can be. */
-function* ofSettings(table: TableHistory): Generator<ServiceChange> {
-  for (const { after, before, id: key, revision, scope } of table.changes(undefined, table.floor, Infinity)) {
+function* ofSettings(table: TableHistory, since: number): Generator<ServiceChange> {
+  for (const { after, before, id: key, revision, scope } of table.changes(
+    undefined,
+    Math.max(since, table.floor),
+    Infinity,
+  )) {
     const [namespace] = configNamespaces([scope]);
     const stored = after ?? before;
     if (namespace === undefined || stored === undefined) continue;
