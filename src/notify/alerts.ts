@@ -24,7 +24,7 @@ export interface Filter {
   readonly severity: Severity;
 }
 
-export interface Sighting extends Alert {
+interface Sighting extends Alert {
   /** `lowered`: it is below the filter's severity. */
   readonly state: 'open' | 'lowered' | 'silenced';
 }

@@ -15,7 +15,7 @@ const headings = {
   unlisted: 'no longer listed',
 } as const;
 
-export interface NotifiedProblem extends Summary {
+interface NotifiedProblem extends Summary {
   readonly state: keyof typeof headings;
   readonly severity: Severity;
   readonly services: readonly string[];
