@@ -79,7 +79,7 @@ function ProblemItem({ isDetailed, next, problem }: ProblemItemProps): VNode {
         <small>{evidence}</small>
         {changes.length > 0 && (
           <small>
-            <strong>Before it:</strong>
+            <strong>Changes:</strong>
             {changes.map(({ text, timeMs }, i) => (
               <span key={text}>
                 {i > 0 && ';'} {text} (<Time ms={Number(timeMs)} />)

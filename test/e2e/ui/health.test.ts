@@ -112,7 +112,7 @@ it('filters 500 problems, and keeps their texts as text', async () => {
   await expectText('host h498');
   await open('problems?kind=instances-slow');
   expect(await page.locator('[data-kind=instances-slow] code').textContent()).toBe(command);
-  await expectText(`Before it: ${markup}`);
+  await expectText(`Changes: ${markup}`);
   await page.getByRole('button', { name: `Copy: ${command}` }).waitFor();
   expect(await page.locator('[data-kind]').count()).toBe(1);
   expect(await page.locator('main img').count()).toBe(0);
