@@ -4,14 +4,16 @@ import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/se
 import type { Credentials } from '../../registry/auth/credentials.ts';
 import { type Clock, nextTurn } from '../../base/clock.ts';
 import { percentileUs } from '../../domain/latency.ts';
-import type { VersionStats } from '../../gen/responses.ts';
+import type { Problem, VersionStats } from '../../gen/responses.ts';
 import { callHistoryLimits } from '../../registry/call-stats/call-history.ts';
 import { callerOf } from './caller-of.ts';
 import type { Route } from '../../daemon/http/routes.ts';
+import type { ProblemsApi } from '../../registry/api/cluster/problems-api.ts';
 import type { TrafficApi } from '../../registry/api/traffic/traffic-api.ts';
 
 export interface ServiceMetricsOptions {
   readonly counts: Pick<ServiceCounts, 'of'>;
+  readonly problems: ProblemsApi;
   readonly traffic: Pick<TrafficApi, 'getCallStats' | 'getMap' | 'recentVersions'>;
   readonly credentials: Credentials;
   readonly clock: Clock;
@@ -39,6 +41,17 @@ const metrics: readonly Metric<ServiceCount>[] = [
     name: 'rollcall_service_degraded',
     help: '1 while no instance is callable, and some only fail a check.',
     valueOf: ({ degraded }) => (degraded ? 1 : 0),
+  },
+];
+
+/** Labels, and how many problems have them. */
+type ProblemSeries = readonly [string, number];
+
+const problemMetrics: readonly Metric<ProblemSeries>[] = [
+  {
+    name: 'rollcall_open_problems',
+    help: 'Open problems that affect the service, or the cluster if there is no service.',
+    valueOf: ([, count]) => count,
   },
 ];
 
@@ -101,14 +114,21 @@ const contentType = 'text/plain; version=0.0.4; charset=utf-8';
 const linesPerPiece = 500;
 
 /** Metrics of the services that the caller may read, and of the calls between them, for Prometheus. */
-export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: ServiceMetricsOptions): Route[] {
+export function serviceMetricsRoutes(options: ServiceMetricsOptions): Route[] {
+  const { clock, counts, credentials, problems, traffic } = options;
   const services: Route = {
     path: '/metrics/services',
     text: 'metrics of services for Prometheus',
     byAnyName: 'programs',
     respond: async (request) => {
-      const counted = await counts.of(await callerOf(request, credentials));
-      return { status: 200, contentType, body: textOf(metrics, counted.services, serviceLabels, clock) };
+      const caller = await callerOf(request, credentials);
+      const counted = await counts.of(caller);
+      const open = problemSeries(problems.list('', caller).problems);
+      async function* body(): AsyncGenerator<string> {
+        yield* textOf(metrics, counted.services, serviceLabels, clock);
+        yield* textOf(problemMetrics, open, ([labels]) => labels, clock);
+      }
+      return { status: 200, contentType, body: body() };
     },
   };
   const map: Route = {
@@ -134,6 +154,23 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
     },
   };
   return [services, map, versions];
+}
+
+/** The limits of the list bound these. Empty labels are written, or Prometheus would fill in those of its target. */
+function problemSeries(problems: readonly Problem[]): ProblemSeries[] {
+  const counts = new Map<string, number>();
+  for (const { affected, endedMs, kind, severity: worst, silence, subject } of problems) {
+    if (endedMs > 0) continue;
+    const member = affected.length > 0 ? '' : (subject?.member ?? '');
+    const parts = affected.length > 0 ? affected : [{ service: '', severity: worst, silenced: silence !== undefined }];
+    for (const { service: target, severity, silenced } of parts) {
+      const [namespace = '', service = ''] = target.split('/');
+      const where = `${serviceLabels({ namespace, service })},member="${escaped(member)}"`;
+      const labels = `${where},kind="${escaped(kind)}",severity="${severity}",silenced="${silenced}"`;
+      counts.set(labels, (counts.get(labels) ?? 0) + 1);
+    }
+  }
+  return [...counts];
 }
 
 function percentileSeconds({ latency }: VersionTally, percent: number): number | undefined {

@@ -39,6 +39,7 @@ export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveD
     | 'countRequest'
     | 'keys'
     | 'memory'
+    | 'problems'
     | 'quotas'
     | 'registry'
     | 'replica'
@@ -68,7 +69,7 @@ export const webConnectionsMax = 6_000;
 /** The HTTP server for `listen.web`. Responses depend on the caller's permissions. */
 export function webServer(options: WebServerOptions): HttpServer {
   const { member, clock, clusterName, tls, jwt, login, isOwnName, onError, version } = options;
-  const { access, clusters, config, keys, quotas, registry, replica, traffic, view, writes } = member;
+  const { access, clusters, config, keys, problems, quotas, registry, replica, traffic, view, writes } = member;
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt, login });
   if (connections !== undefined) replica.onApplied(() => credentials.closeRevoked());
@@ -94,7 +95,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     admit: (request, route) => pages.reject(request, route),
     routes: [
       ...pageRoutes(),
-      ...serviceMetricsRoutes({ counts, traffic, credentials, clock }),
+      ...serviceMetricsRoutes({ counts, problems, traffic, credentials, clock }),
       prometheusTargetsRoute({ ...calls, views, callerOf: (request) => callerOf(request, credentials) }),
       ...jsonRoutes({ ...calls, ...streams, files: fileDescriptors }),
       consulRoute(options.agents, {

@@ -4,6 +4,7 @@ import { remoteCounts } from '../../registry/api/traffic/fallback-reports.ts';
 import { countOverdueRoutes } from '../../registry/api/traffic/policies.ts';
 import { configTableName } from '../../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../../core/state-machine/tables/key-sessions.ts';
+import { withSilences } from '../../registry/problems/silences.ts';
 import type { Member } from '../member.ts';
 import type { MetricsSource } from './metrics.ts';
 
@@ -23,6 +24,9 @@ export function metricsSource(member: Member, clock: Clock, log: Log): MetricsSo
     callsInFlight: () => member.callsInFlight,
     quotas: () => member.quotas.all,
     droppedLogLines: () => log.droppedLines(),
-    problems: () => member.problems.whole(),
+    problems: () => {
+      const { gaps, problems } = member.problems.whole();
+      return { gaps, problems: withSilences(problems, member.replica.state, clock.wallMs()) };
+    },
   };
 }

@@ -111,6 +111,10 @@ export class MemberMetrics {
   readonly registry = new Registry();
 
   readonly problems = this.#gauge('rollcall_problems', 'Open problems in the whole cluster.', ['kind', 'severity']);
+  readonly silencedProblems = this.#gauge('rollcall_silenced_problems', 'Open problems that are wholly silenced.', [
+    'kind',
+    'severity',
+  ]);
   readonly problemGaps = this.#gauge('rollcall_problem_gaps', 'Reasons why the list of problems may be incomplete.');
 
   // Other clusters.
@@ -357,6 +361,8 @@ export class MemberMetrics {
     this.problemGaps.set(gaps.length);
     this.problems.reset();
     for (const { endedMs, kind, severity } of problems) this.problems.inc({ kind, severity }, Number(endedMs === 0));
+    this.silencedProblems.reset();
+    for (const { kind, severity, silence } of problems) if (silence) this.silencedProblems.inc({ kind, severity });
     this.quotaRejections.reset();
     for (const [quota, { limit, rejections, used }] of source.quotas()) {
       this.quotaUsed.set({ quota }, used);

@@ -7,6 +7,9 @@ import type { Identity } from '../../../src/registry/auth/identity.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { HttpServer } from '../../../src/daemon/http/http-server.ts';
 import { serviceMetricsRoutes } from '../../../src/frontends/http/service-metrics.ts';
+import type { Problem } from '../../../src/gen/responses.ts';
+import { finding } from '../../../src/registry/problems/finding.ts';
+import { problemsOf } from '../../../src/registry/problems/grouping.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
@@ -15,7 +18,7 @@ const callers: Identity[] = [];
 let server: HttpServer;
 
 /** Scrapes a server that returns these counts to every caller. */
-async function scrape(found: readonly ServiceCount[], authorization?: string) {
+async function scrape(found: readonly ServiceCount[], authorization?: string, problems: readonly Problem[] = []) {
   const of = async (caller: Identity): Promise<ServicesCounted> => {
     callers.push(caller);
     if (caller.problem !== undefined) throw caller.problem;
@@ -31,7 +34,8 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
   };
   const unused = () => expect.fail('nobody requests calls');
   const traffic = { getMap: unused, getCallStats: unused, recentVersions: unused };
-  const routes = serviceMetricsRoutes({ counts: { of }, traffic, credentials, clock });
+  const list = () => ({ problems, services: [], lostHosts: [], members: [], trend: [], gaps: [], computedMs: 1 });
+  const routes = serviceMetricsRoutes({ counts: { of }, problems: { list }, traffic, credentials, clock });
   server = new HttpServer({ routes, clock, onError, quotas: new Quotas() });
   const port = await server.start('127.0.0.1', 0);
   const headers = authorization === undefined ? {} : { authorization };
@@ -75,7 +79,28 @@ rollcall_service_callable_instances{namespace="default",service="a\\"\\\\\\nb"} 
 rollcall_service_degraded{namespace="default",service="web"} 0
 rollcall_service_degraded{namespace="default",service="db"} 1
 rollcall_service_degraded{namespace="default",service="a\\"\\\\\\nb"} 0
+# HELP rollcall_open_problems Open problems that affect the service, or the cluster if there is no service.
+# TYPE rollcall_open_problems gauge
 `);
+});
+
+it('an open problem has a series for each service, or for its member, and no series appears twice', async () => {
+  const down = { instance: 'i', zone: 'z', suspectsZone: true };
+  const problems = problemsOf(
+    [
+      finding('instances-down', { ...down, target: 'shop/web', host: 'h1', severity: 'critical' }),
+      finding('instances-down', { ...down, target: 'shop/db', host: 'h2' }),
+      finding('silent', { member: 'c', name: 'x', title: 'free text' }),
+      finding('silent', { member: 'c', name: 'y', title: 'other text' }),
+      { ...finding('silent', { member: 'b' }), endedMs: 1 },
+    ].map((each, i) => ({ ...each, sinceMs: i })),
+  );
+  const { body } = await scrape([], undefined, problems);
+  expect(body.match(/(?<=^rollcall_open_problems).*/gm)).toEqual([
+    '{namespace="shop",service="web",member="",kind="instances-down",severity="critical",silenced="false"} 1',
+    '{namespace="shop",service="db",member="",kind="instances-down",severity="warning",silenced="false"} 1',
+    '{namespace="",service="",member="c",kind="silent",severity="warning",silenced="false"} 2',
+  ]);
 });
 
 it('a long response is complete', async () => {

@@ -80,6 +80,20 @@ function sync(instance: string, active: string, age: string): Series {
   };
 }
 
+/** What both jobs report of the only critical problem. */
+function problem(kind: string, where: string, silenced: boolean): Series {
+  const series = ['a', 'b', 'c'].flatMap((id): (readonly [string, string])[] => {
+    const labels = `instance="${id}",kind="${kind}",severity="critical"`;
+    return [
+      [`rollcall_problems{job="rollcall",${labels}}`, '1x60'],
+      [`rollcall_silenced_problems{job="rollcall",${labels}}`, silenced ? '1x60' : '_x60'],
+      [`rollcall_open_problems{job="rollcall-services",${labels},${where},silenced="${silenced}"}`, '1x60'],
+    ];
+  });
+  return Object.fromEntries(series);
+}
+
+const ofWeb = 'namespace="default",service="web"';
 const a = ofMember('a');
 const leaderless = Object.fromEntries(
   ['a', 'b', 'c'].map((id) => [`rollcall_raft_has_leader{${ofMember(id)}}`, '0x60']),
@@ -174,6 +188,31 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
   ],
   ['a warning is open', { [`rollcall_problems{${a},severity="warning"}`]: '1x60' }, ['RollcallProblem']],
   ['a notice is open', { [`rollcall_problems{${a},severity="notice"}`]: '1x60' }, []],
+  ['both jobs report a problem', problem('service-down', ofWeb, false), ['RollcallCriticalProblem']],
+  ['an outage is silenced', { ...web('abc', 0, 0), ...problem('service-down', ofWeb, true) }, []],
+  ['failing checks are silenced', { ...web('abc', 4, 0, 1), ...problem('service-down', ofWeb, true) }, []],
+  ['lost instances are silenced', { ...web('abc', 4, 1), ...problem('instances-down', ofWeb, true) }, []],
+  [
+    'another problem of a service is silenced',
+    { ...web('abc', 0, 0), ...problem('calls-slow', ofWeb, true) },
+    ['RollcallServiceNotCallable'],
+  ],
+  [
+    'only /metrics is scraped, and the warning is silenced',
+    {
+      [`rollcall_problems{${a},severity="warning"}`]: '1x60',
+      [`rollcall_silenced_problems{${a},severity="warning"}`]: '1x60',
+    },
+    [],
+  ],
+  [
+    'only /metrics is scraped, and one of two warnings is silenced',
+    {
+      [`rollcall_problems{${a},severity="warning"}`]: '2x60',
+      [`rollcall_silenced_problems{${a},severity="warning"}`]: '1x60',
+    },
+    ['RollcallProblem'],
+  ],
   ['half of a service can be called', web('abc', 4, 2), []],
   ['less of a service can be called', web('abc', 4, 1), ['RollcallServiceHalfCallable']],
   ['a service has no instance any more', web('abc', 0, 0), ['RollcallServiceNotCallable']],
@@ -219,6 +258,41 @@ it('promtool accepts the rules, and exactly the expected alerts fire', (context)
   }));
   const file = { rule_files: ['rules.yaml'], evaluation_interval: '1m', tests };
   const run = promtool(['test', 'rules', 'tests.yaml'], { 'rules.yaml': text, 'tests.yaml': JSON.stringify(file) });
+  expect(run).toEqual([expect.stringMatching(/SUCCESS\s*$/), 0]);
+});
+
+it.for([
+  ['RollcallCriticalProblem', 'critical', 'a critical problem'],
+  ['RollcallProblem', 'warning', 'a problem'],
+] as const)('%s names the service or member, or else the kind', ([alertname, severity, what], context) => {
+  if (spawnSync('promtool', ['--version']).status !== 0) context.skip('needs promtool, of the package prometheus');
+  const series = {
+    ...problem('service-down', ofWeb, false),
+    ...problem('fenced', 'member="c"', false),
+    ...problem('calls-fail', ofWeb, true),
+    [`rollcall_problems{${a},kind="unseen",severity="critical"}`]: '1x60',
+    'rollcall_problems{job="other",kind="service-down",severity="critical"}': '1x60',
+  };
+  const alert = (kind: string, whom: string, labels: object = {}): object => ({
+    exp_labels: { job: 'rollcall', kind, severity, ...labels },
+    exp_annotations: { summary: `Rollcall lists ${what} of the kind ${kind}${whom}. Run rollcall problems.` },
+  });
+  const alerts = [
+    alert('service-down', ' for default/web', { namespace: 'default', service: 'web' }),
+    alert('fenced', ' for member c', { member: 'c' }),
+    alert('unseen', ''),
+    alert('service-down', '', { job: 'other' }),
+  ];
+  const test = {
+    interval: '1m',
+    input_series: Object.entries(series).map(([each, values]) => ({
+      series: each.replace('critical', severity),
+      values,
+    })),
+    alert_rule_test: [{ alertname, eval_time: '30m', exp_alerts: alerts }],
+  };
+  const file = JSON.stringify({ rule_files: ['rules.yaml'], tests: [test] });
+  const run = promtool(['test', 'rules', 'tests.yaml'], { 'rules.yaml': text, 'tests.yaml': file });
   expect(run).toEqual([expect.stringMatching(/SUCCESS\s*$/), 0]);
 });
 

@@ -107,18 +107,42 @@ groups:
         annotations: { summary: "{{ $value }} expired instances have not registered again. Fail-open keeps them for an hour at most." }
 
   # By the members' list of problems. It overlaps with the other groups, which also work while members are down.
+  # The first half of each expression names the services. The second covers the kinds of which only /metrics tells:
+  # without the job rollcall-services, or beyond its permissions.
   - name: rollcall-problems
     rules:
       - alert: RollcallCriticalProblem
-        expr: max by (job, kind) (rollcall_problems{severity="critical"}) > 0
+        expr: |
+          max by (job, kind, namespace, service, member) (
+            label_replace(rollcall_open_problems{severity="critical",silenced="false"}, "job", "$1", "job", "(.+)-services")
+          )
+          or (
+            max by (job, kind) (rollcall_problems{severity="critical"} > 0 unless rollcall_problems == rollcall_silenced_problems)
+            unless on (job, kind) label_replace(rollcall_open_problems{severity="critical"}, "job", "$1", "job", "(.+)-services")
+          )
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "Rollcall lists a critical problem of the kind {{ $labels.kind }}. Run rollcall problems." }
+        annotations:
+          summary: >-
+            Rollcall lists a critical problem of the kind {{ $labels.kind }}
+            {{- with $labels.service }} for {{ $labels.namespace }}/{{ . }}{{ end }}
+            {{- with $labels.member }} for member {{ . }}{{ end }}. Run rollcall problems.
       - alert: RollcallProblem
-        expr: max by (job, kind) (rollcall_problems{severity="warning"}) > 0
+        expr: |
+          max by (job, kind, namespace, service, member) (
+            label_replace(rollcall_open_problems{severity="warning",silenced="false"}, "job", "$1", "job", "(.+)-services")
+          )
+          or (
+            max by (job, kind) (rollcall_problems{severity="warning"} > 0 unless rollcall_problems == rollcall_silenced_problems)
+            unless on (job, kind) label_replace(rollcall_open_problems{severity="warning"}, "job", "$1", "job", "(.+)-services")
+          )
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Rollcall lists a problem of the kind {{ $labels.kind }}. Run rollcall problems." }
+        annotations:
+          summary: >-
+            Rollcall lists a problem of the kind {{ $labels.kind }}
+            {{- with $labels.service }} for {{ $labels.namespace }}/{{ . }}{{ end }}
+            {{- with $labels.member }} for member {{ . }}{{ end }}. Run rollcall problems.
 
   # By the metrics of services. Each expression takes the median of the members: one that is cut off reports what it knew.
   - name: rollcall-services
@@ -127,11 +151,14 @@ groups:
         expr: |
           quantile by (job, namespace, service) (0.5, rollcall_service_callable_instances) == 0
           unless quantile by (job, namespace, service) (0.5, rollcall_service_degraded) == 1
+          unless on (job, namespace, service) rollcall_open_problems{kind=~"service-(down|drained|removed)",silenced="true"}
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "No instance of {{ $labels.namespace }}/{{ $labels.service }} can be called." }
       - alert: RollcallServiceDegraded
-        expr: quantile by (job, namespace, service) (0.5, rollcall_service_degraded) == 1
+        expr: |
+          quantile by (job, namespace, service) (0.5, rollcall_service_degraded) == 1
+          unless on (job, namespace, service) rollcall_open_problems{kind="service-down",silenced="true"}
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "No instance of {{ $labels.namespace }}/{{ $labels.service }} passes its health check." }
@@ -140,6 +167,7 @@ groups:
           0 < quantile by (job, namespace, service) (
             0.5, rollcall_service_callable_instances / rollcall_service_instances
           ) < 0.5
+          unless on (job, namespace, service) rollcall_open_problems{kind=~"instances-down|service-drained",silenced="true"}
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "Only {{ $value | humanizePercentage }} of the instances of {{ $labels.namespace }}/{{ $labels.service }} can be called." }
