@@ -58,7 +58,10 @@ getent passwd rollcall >/dev/null ||
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 `;
 const beforeRemoval = `#!/bin/sh
-[ "$1" != remove ] || [ ! -d /run/systemd/system ] || systemctl disable --now rollcall rollcall-agent || true
+[ "$1" = remove ] && [ -d /run/systemd/system ] || exit 0
+systemctl disable --now rollcall rollcall-agent || true
+systemctl stop 'rollcall-notify@*' || true
+systemctl disable rollcall-notify@.service || true
 `;
 
 export function makeDebianPackage(given: Publishable): void {
@@ -66,7 +69,7 @@ export function makeDebianPackage(given: Publishable): void {
   const stage = stageIn(work);
   copy(executable, join(stage, 'usr/bin/rollcall'));
   copy(documents, join(stage, 'usr/share/doc/rollcall'));
-  for (const unit of ['rollcall.service', 'rollcall-agent.service']) {
+  for (const unit of ['rollcall.service', 'rollcall-agent.service', 'rollcall-notify@.service']) {
     copy(join(documents, 'cluster-configs', unit), join(stage, 'lib/systemd/system', unit));
   }
   const fields = {

@@ -213,6 +213,22 @@ sync:
   extraContainers: []
   initContainers: []
 
+# One `rollcall notify` for each entry. It needs a name and a target:
+#   - name: shop
+#     # The Secrets with the URLs. The default key is "url".
+#     slack: [{ secret: shop-slack }]
+#     alertmanager: [{ secret: alertmanager, key: first }]
+#     # Without these two: all services, and the members.
+#     namespace: shop
+#     services: ["pay*"]
+#     severity: warning
+#     args: [--repeat=12h]
+#     # Keeps the record of what was sent when the pod is replaced.
+#     existingClaim: notify-shop
+# As for the sync, an entry may also have resources, secrets, env, podLabels, podAnnotations, nodeSelector, tolerations,
+# affinity and priorityClassName. Without an affinity, it prefers a node that has no member.
+notifiers: []
+
 # The hooks that check an upgrade and replace the pods.
 jobs:
   # How long they wait for one member.

@@ -48,6 +48,10 @@ const everything = {
     config: { anonymous: true, identity: { service: 'edge' }, services: { web: {}, pay: { namespace: 'shop' } } },
   },
   sync: { enabled: true, registries: { k: { kind: 'kubernetes', scope: 'shop', namespace: 'k', export: ['web'] } } },
+  notifiers: [
+    { name: 'shop', namespace: 'shop', slack: [{ secret: 'chat' }], podLabels: { a: 1 }, podAnnotations: { b: 2 } },
+    { name: '7', services: ['pay*'], alertmanager: [{ secret: 'am', key: 'a' }], secrets: ['ca'], args: ['--wait=1m'] },
+  ],
 };
 
 const named = (objects: readonly Rendered[], kind: string, ending: string): Rendered =>
@@ -114,6 +118,10 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
         { verbs: ['read', 'register'], service: 'default/web' },
         { verbs: ['identify'], service: 'edge' },
       ],
+      [
+        { verbs: ['read'], service: 'shop/*' },
+        { verbs: ['read'], service: 'default/pay*' },
+      ],
       [{ verbs: ['read'], service: '*' }],
       [
         { verbs: ['read', 'register'], service: 'k/*' },
@@ -130,6 +138,41 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
     expect(configOf(objects, 'a').login).toMatchObject({ clientId: 'rollcall', ...files });
     const text = podOf(named(objects, 'Job', 'check')).metadata.annotations?.['rollcall/member.yaml'] ?? '';
     expect((await checkFile(Buffer.from(text), 'member.yaml', surroundings)).problems).toEqual([]);
+  });
+
+  it('runs the notifiers of helm.md, with URLs from Secrets and a writable state', () => {
+    const objects = render(parse(block('notifiers:')) as object);
+    const common = ['notify', '--state=/var/lib/rollcall/notify', '--name=rollcall'];
+    const having = (...items: readonly object[]): unknown => expect.arrayContaining([...items]);
+    const secret = { name: 'shop-slack', items: [{ key: 'url', path: 'shop-slack/url' }] };
+    const shop = named(objects, 'Deployment', 'notify-shop');
+    expect(shop.spec).toMatchObject({ replicas: 1, strategy: { type: 'Recreate' } });
+    expect(podOf(shop).spec).toMatchObject({
+      containers: [
+        {
+          args: [...common, '--namespace=shop', '--slack=/run/secrets/targets/shop-slack/url'],
+          volumeMounts: having(
+            { name: 'state', mountPath: '/var/lib/rollcall' },
+            { name: 'targets', mountPath: '/run/secrets/targets', readOnly: true },
+          ),
+        },
+      ],
+      volumes: having({ name: 'state', emptyDir: {} }, { name: 'targets', projected: { sources: [{ secret }] } }),
+    });
+    const platform = named(objects, 'Deployment', 'notify-platform');
+    expect(podOf(platform).spec).toMatchObject({
+      containers: [
+        { args: [...common, '--severity=critical', '--alertmanager=/run/secrets/targets/alertmanager/url'] },
+      ],
+      volumes: having({ name: 'state', persistentVolumeClaim: { claimName: 'notify-platform' } }),
+    });
+    expect(platform.spec?.['selector']).not.toEqual(shop.spec?.['selector']);
+    expect(JSON.stringify(shop)).toContain(named(objects, 'Certificate', 'notify').spec?.['secretName']);
+    expect(planIn(objects).roles).toContainEqual({
+      name: 'helm-notify',
+      identities: ['cert:rollcall-notify'],
+      rules: ['shop/*', '*'].map((service) => ({ verbs: ['read'], service })),
+    });
   });
 
   it("does not make Helm copy the Jobs' logs, which crashes Flux's controller", () => {
@@ -325,6 +368,11 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
     [{ config: { auth: {} } }, /config.auth is set by the chart: use the value auth/],
     [{ config: { listen: { web: ':80' } } }, /config.listen.web is set by the chart/],
     [{ readReplicas: [{ name: 'r1' }, { name: 'r1' }] }, /r1 twice/],
+    [{ notifiers: [{ name: 'a' }] }, /notifier a has no target/],
+    [{ notifiers: [everything.notifiers[0], everything.notifiers[0]] }, /shop twice/],
+    [{ notifiers: [{ name: 'a', slack: ['https://chat.test/secret'] }] }, /slack.*object/],
+    [{ notifiers: [{ ...everything.notifiers[0], services: ['shop/web'] }] }, /services/],
+    [{ notifiers: [{ ...everything.notifiers[0], podLabels: { 'rollcall/notifier': 'x' } }] }, /which the chart sets/],
     [{ repair: { member: 'd' } }, /write one of a, b, c/],
     [{ ingress: { enabled: true } }, /ingress.host is required/],
     [{ gateway: { enabled: true } }, /gateway.config.services is required/],

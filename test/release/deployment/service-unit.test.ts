@@ -3,7 +3,9 @@ import { expect, it } from 'vitest';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { readText } from '../../kit/project/project.ts';
 
-it.for(['rollcall.service', 'rollcall-agent.service'])('systemd accepts every line of %s', (unit, context) => {
+const units = ['rollcall.service', 'rollcall-agent.service', 'rollcall-notify@.service'];
+
+it.for(units)('systemd accepts every line of %s', (unit, context) => {
   if (spawnSync('systemd-analyze', ['--version']).status !== 0) context.skip('needs systemd-analyze, of systemd');
   const text = readText(`cluster-configs/${unit}`);
   expect(text).toContain('ExecStart=rollcall ');
@@ -20,4 +22,9 @@ it('the unit gives a member more processor time than other services get', () => 
 
 it('systemd keeps restarting a member whose disk is full or whose port is in use', () => {
   expect(readText('cluster-configs/rollcall.service')).toMatch(/^StartLimitIntervalSec=0$/m);
+});
+
+it('each notifier has its own state, in a directory that it may write', () => {
+  const text = readText('cluster-configs/rollcall-notify@.service');
+  expect(text).toMatch(/^StateDirectory=(\S+%i)$.*^ExecStart=rollcall notify --state %S\/\1 \$OPTIONS$/ms);
 });

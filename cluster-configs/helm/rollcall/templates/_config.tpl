@@ -104,9 +104,18 @@
     {{- $sync = append $sync (dict "verbs" (list "read" "configure") . "rollcall-sync/*") -}}
   {{- end -}}
 {{- end -}}
+{{- /* Notifiers share a role, since nothing would delete that of one that has left the list. */ -}}
+{{- $notify := list -}}
+{{- range $notifier := .Values.notifiers -}}
+  {{- range default (list "*") .services -}}
+    {{- $services := printf "%s/%s" (default "default" $notifier.namespace) . -}}
+    {{- if not (or $notifier.namespace $notifier.services) }}{{ $services = "*" }}{{ end -}}
+    {{- $notify = append $notify (dict "verbs" (list "read") "service" $services) -}}
+  {{- end -}}
+{{- end -}}
 {{- $prometheus := ternary (list (dict "verbs" (list "read") "service" "*")) list .Values.prometheus.enabled -}}
 {{- $roles := list -}}
-{{- range $name, $rules := dict "gateway" $gateway "sync" (uniq $sync) "prometheus" $prometheus -}}
+{{- range $name, $rules := dict "gateway" $gateway "notify" (uniq $notify) "sync" (uniq $sync) "prometheus" $prometheus -}}
   {{- $roles = append $roles (dict "name" (printf "helm-%s" $name) "rules" $rules "identities" (list (printf "cert:rollcall-%s" $name))) -}}
 {{- end -}}
 {{- toJson $roles -}}

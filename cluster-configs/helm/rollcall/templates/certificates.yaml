@@ -57,6 +57,7 @@ spec:
 {{- range list "gateway" "sync" "prometheus" }}
 {{- if (index $.Values .).enabled }}{{ $clients = append $clients (printf "rollcall-%s" .) }}{{ end }}
 {{- end }}
+{{- if .Values.notifiers }}{{ $clients = append $clients "rollcall-notify" }}{{ end }}
 {{- range $clients }}
 ---
 apiVersion: cert-manager.io/v1

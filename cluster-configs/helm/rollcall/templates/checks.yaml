@@ -41,6 +41,7 @@
     {{- fail (printf "config.tls.%s is invalid: the only key here is anonymousClients, with true or false" $key) -}}
   {{- end -}}
 {{- end -}}
+{{- $ownLabels := "^(rollcall/|app.kubernetes.io/(name|instance|component)$)" -}}
 {{- range $path, $labels := dict
   "commonLabels" $values.commonLabels
   "storage.labels" $values.storage.labels
@@ -50,7 +51,7 @@
   "sync.podLabels" $values.sync.podLabels
   "jobs.podLabels" $values.jobs.podLabels -}}
   {{- range $label, $_ := default dict $labels -}}
-    {{- if regexMatch "^(rollcall/|app.kubernetes.io/(name|instance|component)$)" $label -}}
+    {{- if regexMatch $ownLabels $label -}}
       {{- fail (printf "%s has %s, which the chart sets: remove it" $path $label) -}}
     {{- end -}}
   {{- end -}}
@@ -119,6 +120,15 @@
 {{- end -}}
 {{- if and $values.sync.enabled (not $values.sync.registries) -}}
   {{- fail "sync.registries is required: name a registry to copy from or to" -}}
+{{- end -}}
+{{- $notifiers := list -}}
+{{- range $values.notifiers -}}
+  {{- if has .name $notifiers }}{{ fail (printf "notifiers has %s twice: give each its own name" .name) }}{{ end -}}
+  {{- $notifiers = append $notifiers .name -}}
+  {{- if not (or .slack .alertmanager) }}{{ fail (printf "the notifier %s has no target: add slack or alertmanager" .name) }}{{ end -}}
+  {{- range $label, $_ := .podLabels -}}
+    {{- if regexMatch $ownLabels $label }}{{ fail (printf "notifiers.podLabels has %s, which the chart sets: remove it" $label) }}{{ end -}}
+  {{- end -}}
 {{- end -}}
 {{- if and $values.backup.existingClaim (not $values.backup.enabled) -}}
   {{- fail "backup.existingClaim has no effect: set backup.enabled too" -}}
