@@ -376,8 +376,7 @@ function instancesProblem(cause: Cause, group: Group): Problem {
   }[cause];
   const reasons = Array.from(
     groupBy(group, ({ evidence }) => evidence),
-    ([reason, own]) =>
-      group.length === 1 ? reason : `${listText(own.map((each) => each.instance).sort())}: ${reason}`,
+    ([reason, own]) => (group.length === 1 ? reason : `${listText(distinct(own, 'instance'))}: ${reason}`),
   );
   const steps = {
     agent: `restart the agent on node ${name}; if it runs, check that it reaches the members`,

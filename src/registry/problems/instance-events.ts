@@ -90,6 +90,8 @@ class Recent<Value> {
 /** What has recently happened to instances. Every member records it, so that a new leader knows it too. */
 export class InstanceEvents {
   readonly losses = new Recent<Loss>(thresholds.recentMs);
+  /** Lost instances that have registered again. Their start replaces no other. */
+  readonly returns = new Recent<Pick<Departure, 'startMs'>>(thresholds.recentMs);
   readonly flaps = new Recent<Flaps>(thresholds.flapsWithinMs);
   /** One record for each service from which a long-lived instance was deregistered. */
   readonly removals = new Recent<object>(thresholds.recentMs);
@@ -111,7 +113,7 @@ export class InstanceEvents {
   }
 
   prune(nowMs: number): void {
-    for (const each of [this.losses, this.flaps, this.removals, this.departures]) each.prune(nowMs);
+    for (const each of [this.losses, this.returns, this.flaps, this.removals, this.departures]) each.prune(nowMs);
   }
 
   /** Restores the records behind open findings that this member has missed, so that the usual remedies end them. */
@@ -145,7 +147,11 @@ export class InstanceEvents {
    */
   #record(event: ChangeEvent, nowMs: number, state: Registry | undefined): void {
     const { before, name } = event;
-    if (before === undefined) return this.losses.delete(name);
+    if (before === undefined) {
+      if (event.kind === 'put' && this.losses.has(name))
+        this.returns.set(name, nowMs, () => ({ startMs: metaOf(event.view).createTimeMs }));
+      return this.losses.delete(name);
+    }
     const mishap = mishapOf(event);
     if (event.kind === 'put' && state !== undefined && hasMoved(before, event.view)) {
       const how = `a process at ${addressOf(event.view)} has taken its id from one at ${addressOf(before)}`;

@@ -1,4 +1,5 @@
 // What is wrong with the instances of one service.
+import { groupBy } from '../../base/group-by.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { stringIn } from '../../core/state-machine/codecs/host-of.ts';
@@ -37,6 +38,7 @@ export interface InspectedService {
   readonly calls: ServiceTally | undefined;
   readonly losses: readonly Recorded<Loss>[];
   readonly flaps: readonly Recorded<Flaps>[];
+  readonly returns: readonly Pick<Departure, 'startMs'>[];
   readonly departures: readonly Departure[];
   readonly wasRemoved: boolean;
   /** The open finding that the service has expired. It outlasts the records of the single losses. */
@@ -294,9 +296,10 @@ function stuck(target: string, view: Uint8Array, nowMs: number): Finding[] {
   return [finding('instances-stuck', { target, evidence, severity, sinceMs, ...placeOf(view) })];
 }
 
-/** A start that comes with the deregistration of another instance only replaces that one. */
-function additionalStarts({ departures, losses }: InspectedService, startsMs: readonly number[]): number[] {
-  const starts = startsMs.toSorted((a, b) => a - b);
+/** A start that comes with the deregistration of another instance only replaces that one, and a return only itself. */
+function additionalStarts({ departures, losses, returns }: InspectedService, startsMs: readonly number[]): number[] {
+  const ofReturns = groupBy(returns, ({ startMs }) => String(startMs));
+  const starts = startsMs.filter((ms) => ofReturns.get(String(ms))?.pop() === undefined).sort((a, b) => a - b);
   for (const { leftMs, startMs } of departures) {
     if (losses.every(({ atMs }) => leftMs < atMs)) continue;
     const at = starts.findIndex(
@@ -328,11 +331,18 @@ function unreplaced({ losses, state, target }: InspectedService, startsMs: numbe
           Math.max(createdMs + sameStartMs, atMs - overlapMs),
           Math.max(createdMs + restart.sameStartMs, atMs - restart.overlapMs),
         );
-  startsMs.sort((a, b) => a - b);
-  return losses
-    .filter((each) => !isDrained(each) && state().view(namespace, service, each.instance) === undefined)
+  const gone = losses.filter((each) => !isDrained(each) && !state().view(namespace, service, each.instance));
+  // A start replaces the last loss before it. Only a spare one may have come ahead of its loss.
+  const [left, spareMs]: [Recorded<Loss>[], number[]] = [[], []];
+  const timeOf = (each: Recorded<Loss> | number): number =>
+    typeof each === 'number' ? each : Math.max(each.atMs, fromMs(each));
+  for (const each of [...gone, ...startsMs].sort((a, b) => timeOf(a) - timeOf(b))) {
+    if (typeof each !== 'number') left.push(each);
+    else if (left.pop() === undefined) spareMs.push(each);
+  }
+  return left
     .sort((a, b) => fromMs(b) - fromMs(a))
-    .filter((each) => (startsMs.at(-1) ?? 0) < fromMs(each) || startsMs.pop() === undefined);
+    .filter((each) => (spareMs.at(-1) ?? 0) < fromMs(each) || spareMs.pop() === undefined);
 }
 
 /** Short-lived instances that follow each other under new ids. */

@@ -40,8 +40,9 @@ export class ServiceScan {
   *run(calls: ClusterCalls['services'], listed: readonly Finding[], nowMs: number): Generator<void, Scanned> {
     const state = this.#state;
     this.#events.adopt(listed, state(), nowMs);
-    const [losses, flaps, removals, departures] = [
+    const [losses, returns, flaps, removals, departures] = [
       this.#events.losses.byService(),
+      this.#events.returns.byService(),
       this.#events.flaps.byService(),
       this.#events.removals.byService(),
       this.#events.departures.byService(),
@@ -69,6 +70,7 @@ export class ServiceScan {
       if ((!isDue && tally === undefined) || !collected.accepts(target)) continue;
       const recent = {
         losses: losses.get(target) ?? [],
+        returns: returns.get(target) ?? [],
         flaps: flaps.get(target) ?? [],
         departures: departures.get(target)?.[0]?.all ?? [],
         expiry: expiries.get(target),

@@ -348,3 +348,19 @@ it('keeps the first change of a problem that spreads, and says when it only ages
   await pass(15);
   expect(list().problems).toMatchObject([{ kind: 'instances-down', agedOut: true }]);
 });
+
+it('lets a lost instance that returns replace no other, and names the one that was lost last', async () => {
+  const { list, open, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3');
+  skipHours(1);
+  await register('web-4 web-5', {}, 5_000);
+  await pass(30);
+  await register('web-5');
+  await pass(30);
+  expect(open()).toEqual(['instances-down: instance web-4 of web is down']);
+  await register('web-6', {}, 30_000);
+  await pass(20);
+  expect(open()).toEqual([]);
+  await pass(30);
+  expect(list().problems[0]).toMatchObject({ endedMs: 0, subject: { instance: 'web-6' } });
+});
