@@ -54,6 +54,8 @@ set -e
 [ "$1" = configure ] || exit 0
 getent passwd rollcall >/dev/null ||
   useradd --system --user-group --home-dir /var/lib/rollcall --shell /usr/sbin/nologin rollcall
+getent passwd rollcall-notify >/dev/null ||
+  useradd --system --user-group --home-dir /var/lib/rollcall-notify --shell /usr/sbin/nologin rollcall-notify
 [ -d /etc/rollcall ] || install -d -o rollcall -g rollcall -m 0750 /etc/rollcall
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 `;

@@ -171,7 +171,10 @@ describe.skipIf(!programs.every(isInstalled)).each(programs)('%s', (helm) => {
     expect(planIn(objects).roles).toContainEqual({
       name: 'helm-notify',
       identities: ['cert:rollcall-notify'],
-      rules: ['shop/*', '*'].map((service) => ({ verbs: ['read'], service })),
+      rules: [{ service: 'shop/*' }, { key: 'rollcall-sync/*' }, { service: '*' }].map((each) => ({
+        verbs: ['read'],
+        ...each,
+      })),
     });
   });
 

@@ -118,7 +118,7 @@ groups:
           )
           or (
             max by (job, kind) (rollcall_problems{severity="critical"} > 0 unless rollcall_problems == rollcall_silenced_problems)
-            unless on (job, kind) label_replace(rollcall_open_problems{severity="critical"}, "job", "$1", "job", "(.+)-services")
+            unless on (job, kind) label_replace(rollcall_open_problems{severity="critical",silenced="false"}, "job", "$1", "job", "(.+)-services")
           )
         for: 1m
         labels: { severity: critical }
@@ -134,7 +134,7 @@ groups:
           )
           or (
             max by (job, kind) (rollcall_problems{severity="warning"} > 0 unless rollcall_problems == rollcall_silenced_problems)
-            unless on (job, kind) label_replace(rollcall_open_problems{severity="warning"}, "job", "$1", "job", "(.+)-services")
+            unless on (job, kind) label_replace(rollcall_open_problems{severity="warning",silenced="false"}, "job", "$1", "job", "(.+)-services")
           )
         for: 5m
         labels: { severity: warning }
@@ -151,14 +151,14 @@ groups:
         expr: |
           quantile by (job, namespace, service) (0.5, rollcall_service_callable_instances) == 0
           unless quantile by (job, namespace, service) (0.5, rollcall_service_degraded) == 1
-          unless on (job, namespace, service) rollcall_open_problems{kind=~"service-(down|drained|removed)",silenced="true"}
+          unless on (job, namespace, service) rollcall_open_problems{kind=~"service-(down|drained|removed)|mass-expiry",silenced="true"}
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "No instance of {{ $labels.namespace }}/{{ $labels.service }} can be called." }
       - alert: RollcallServiceDegraded
         expr: |
           quantile by (job, namespace, service) (0.5, rollcall_service_degraded) == 1
-          unless on (job, namespace, service) rollcall_open_problems{kind="service-down",silenced="true"}
+          unless on (job, namespace, service) rollcall_open_problems{kind=~"service-down|mass-expiry",silenced="true"}
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "No instance of {{ $labels.namespace }}/{{ $labels.service }} passes its health check." }
@@ -167,7 +167,7 @@ groups:
           0 < quantile by (job, namespace, service) (
             0.5, rollcall_service_callable_instances / rollcall_service_instances
           ) < 0.5
-          unless on (job, namespace, service) rollcall_open_problems{kind=~"instances-down|service-drained",silenced="true"}
+          unless on (job, namespace, service) rollcall_open_problems{kind=~"instances-down|mass-expiry|service-drained",silenced="true"}
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "Only {{ $value | humanizePercentage }} of the instances of {{ $labels.namespace }}/{{ $labels.service }} can be called." }

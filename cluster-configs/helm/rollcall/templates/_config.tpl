@@ -109,7 +109,10 @@
 {{- range $notifier := .Values.notifiers -}}
   {{- range default (list "*") .services -}}
     {{- $services := printf "%s/%s" (default "default" $notifier.namespace) . -}}
-    {{- if not (or $notifier.namespace $notifier.services) }}{{ $services = "*" }}{{ end -}}
+    {{- if not (or $notifier.namespace $notifier.services) }}
+      {{- $services = "*" -}}
+      {{- $notify = append $notify (dict "verbs" (list "read") "key" "rollcall-sync/*") -}}
+    {{- end -}}
     {{- $notify = append $notify (dict "verbs" (list "read") "service" $services) -}}
   {{- end -}}
 {{- end -}}
