@@ -613,6 +613,7 @@ export interface Finding {
   readonly caller: string;
   readonly filter: string;
   readonly changes: readonly RecentChange[];
+  readonly lostMs: number;
 }
 
 export function writeFinding(writer: WireWriter, message: Finding): void {
@@ -642,6 +643,7 @@ export function writeFinding(writer: WireWriter, message: Finding): void {
   writer.string(25, message.caller);
   writer.string(26, message.filter);
   for (const item of message.changes) { writeRecentChange(writer.beginMessage(27), item); writer.endMessage(); }
+  writer.uint(28, Math.ceil(message.lostMs));
 }
 
 export function readFinding(reader: WireReader, max: Readonly<Record<'changes', number>>): Finding {
@@ -671,6 +673,7 @@ export function readFinding(reader: WireReader, max: Readonly<Record<'changes', 
   let $caller: Finding['caller'] = '';
   let $filter: Finding['filter'] = '';
   const $changes: Finding['changes'][number][] = [];
+  let $lostMs: Finding['lostMs'] = 0;
   while (reader.next()) {
     switch (reader.field) {
       case 1: $kind = reader.string(); break;
@@ -699,10 +702,11 @@ export function readFinding(reader: WireReader, max: Readonly<Record<'changes', 
       case 25: $caller = reader.string(); break;
       case 26: $filter = reader.string(); break;
       case 27: if ($changes.push(readRecentChange(reader.message())) > max.changes) throw new WireError('too many changes', reader.offset); break;
+      case 28: $lostMs = reader.uint(); break;
       default: reader.skip();
     }
   }
-  return { kind: $kind, severity: nameOfProblemSeverity($severity), member: $member, target: $target, instance: $instance, version: $version, host: $host, zone: $zone, name: $name, title: $title, evidence: $evidence, reporter: $reporter, suspectsHost: $suspectsHost, suspectsZone: $suspectsZone, suspectsVersion: $suspectsVersion, lost: $lost, sinceMs: $sinceMs, endedMs: $endedMs, recurrences: $recurrences, lastStartMs: $lastStartMs, dependency: $dependency, fullEvidence: $fullEvidence, cause: $cause, caller: $caller, filter: $filter, changes: $changes };
+  return { kind: $kind, severity: nameOfProblemSeverity($severity), member: $member, target: $target, instance: $instance, version: $version, host: $host, zone: $zone, name: $name, title: $title, evidence: $evidence, reporter: $reporter, suspectsHost: $suspectsHost, suspectsZone: $suspectsZone, suspectsVersion: $suspectsVersion, lost: $lost, sinceMs: $sinceMs, endedMs: $endedMs, recurrences: $recurrences, lastStartMs: $lastStartMs, dependency: $dependency, fullEvidence: $fullEvidence, cause: $cause, caller: $caller, filter: $filter, changes: $changes, lostMs: $lostMs };
 }
 
 export interface RecentChange {

@@ -10,15 +10,15 @@ export interface Timing {
 }
 
 /**
- * `unlisted`: it is gone, but no member has seen it end. `replaced`: by an alert with another severity. `lowered`: below
- * the filter's severity.
+ * `unconfirmed`: the last look has not shown it, but it has not ended yet. `unlisted`: it is gone, but no member has
+ * seen it end. `replaced`: by an alert with another severity. `lowered`: below the filter's severity.
  */
-export const alertStates = ['open', 'resolved', 'unlisted', 'lowered', 'silenced', 'replaced'] as const;
+export const alertStates = ['open', 'unconfirmed', 'resolved', 'unlisted', 'lowered', 'silenced', 'replaced'] as const;
 
 export interface TrackedAlert extends Alert {
   readonly state: (typeof alertStates)[number];
-  /** The target has heard that it is open. */
-  readonly isTold: boolean;
+  /** The title under which the target has last heard of it; '': it has not. */
+  readonly told: string;
   /** When its subject was last listed, by the members' clock. */
   readonly seenMs: number;
 }
@@ -55,24 +55,23 @@ export class AlertGroup {
     const { computedMs, present } = observation;
     for (const sighting of present.values()) {
       const known = this.#alerts.get(idOf(sighting));
-      const isTold = known?.isTold === true && known.state !== 'silenced';
-      if (sighting.state === 'open') this.#alerts.set(idOf(sighting), { ...sighting, isTold, seenMs: computedMs });
+      const told = known?.state === 'silenced' ? '' : (known?.told ?? '');
+      if (sighting.state === 'open') this.#alerts.set(idOf(sighting), { ...sighting, told, seenMs: computedMs });
     }
     const absentMs = new Map<string, number>();
     for (const [id, alert] of this.#alerts) {
       const sighting = present.get(subjectOf(alert));
       if (sighting?.state === 'open' && idOf(sighting) === id) continue;
-      // One that keeps returning is worth a message, however short each time is.
-      const isOver = sighting !== undefined || (computedMs > 0 && alert.problem.recurrences === 0);
-      if (!alert.isTold && isOver) this.#alerts.delete(id);
-      else if (sighting === undefined)
+      if (alert.told === '') {
+        // One that keeps returning is worth a message, however short each time is.
+        const keptMs = alert.problem.recurrences > 0 ? doubtMs : -Infinity;
+        if (sighting !== undefined || (computedMs > 0 && computedMs - alert.seenMs > keptMs)) this.#alerts.delete(id);
+      } else if (sighting === undefined) {
         this.#alerts.set(id, { ...alert, state: this.#stateOfAbsent(alert, observation, absentMs, nowMs) });
-      else
-        this.#alerts.set(id, {
-          ...alert,
-          seenMs: computedMs,
-          state: sighting.state === 'open' ? 'replaced' : sighting.state,
-        });
+      } else {
+        const state = sighting.state === 'open' ? 'replaced' : sighting.state;
+        this.#alerts.set(id, { ...alert, state, seenMs: computedMs });
+      }
     }
     this.#absentMs = absentMs;
     const news = [...this.#alerts].filter(([, alert]) => isNews(alert));
@@ -84,17 +83,18 @@ export class AlertGroup {
     // The clock may have been set back.
     const sinceSentMs = Math.abs(nowMs - this.#sentMs);
     const { alerts } = this;
-    if (sinceSentMs >= repeatMs && alerts.some(({ isTold }) => isTold)) return true;
+    if (sinceSentMs >= repeatMs && alerts.some(({ told }) => told !== '')) return true;
     const agesMs = Array.from(this.#newsMs.values(), (ms) => Math.abs(nowMs - ms));
     const hasWaited = agesMs.every((ms) => ms >= waitMs) || agesMs.some((ms) => ms >= 2 * waitMs);
-    const isUrgent = alerts.some(({ isTold, severity }) => !isTold && severity === 'critical');
+    const isUrgent = alerts.some(({ severity, told }) => told === '' && severity === 'critical');
     return agesMs.length > 0 && hasWaited && (isUrgent || sinceSentMs >= intervalMs);
   }
 
   /** The target has heard of `alerts`. Nothing may be observed in between. */
   sent(nowMs: number): GroupState {
     for (const [id, alert] of this.#alerts) {
-      if (alert.state === 'open') this.#alerts.set(id, { ...alert, isTold: true });
+      if (isFiring(alert))
+        this.#alerts.set(id, { ...alert, told: alert.state === 'open' ? alert.problem.title : alert.told });
       else this.#alerts.delete(id);
     }
     this.#newsMs.clear();
@@ -111,18 +111,23 @@ export class AlertGroup {
   ): TrackedAlert['state'] {
     const subject = subjectOf(alert);
     const hasEnded = (endedMs.get(subject) ?? 0) > alert.seenMs;
-    if (!alert.isTold || (!hasEnded && !isComplete)) return alert.state;
+    const meanwhile = alert.state === 'open' ? 'unconfirmed' : alert.state;
+    if (!hasEnded && !isComplete) return meanwhile;
     const sinceMs = this.#absentMs.get(subject) ?? nowMs;
     absentMs.set(subject, sinceMs);
     if (nowMs - sinceMs < (hasEnded && alert.problem.recurrences === 0 ? this.#timing.waitMs : doubtMs))
-      return alert.state;
+      return meanwhile;
     return hasEnded ? 'resolved' : 'unlisted';
   }
 }
 
 /** Whether it is a reason for a message. */
-export function isNews({ isTold, state }: TrackedAlert): boolean {
-  return state === 'open' ? !isTold : state !== 'silenced' && state !== 'replaced';
+export function isNews(alert: TrackedAlert): boolean {
+  return isFiring(alert) ? alert.told === '' : alert.state !== 'silenced' && alert.state !== 'replaced';
+}
+
+export function isFiring({ state }: TrackedAlert): boolean {
+  return state === 'open' || state === 'unconfirmed';
 }
 
 function idOf(alert: Alert): string {

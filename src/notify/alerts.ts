@@ -85,9 +85,10 @@ export class Observer {
     note('unreadable', result instanceof Error && unreadable(result));
     // A silent member is a gap too, but has its own problem, which can be silenced.
     const silent = problems.filter((each) => each.kind === 'silent' && each.endedMs === 0);
+    const isComplete = computedMs > 0 && gaps.length <= silent.length;
     if (result instanceof Error) this.#goodMs.incomplete = nowMs;
-    else note('incomplete', gaps.length > silent.length && incomplete(gaps));
-    return { present, endedMs, computedMs, isComplete: computedMs > 0 && gaps.length === 0 };
+    else note('incomplete', !isComplete && incomplete(gaps));
+    return { present, endedMs, computedMs, isComplete };
   }
 }
 

@@ -4,12 +4,13 @@ import { formatAge } from '../base/text/duration.ts';
 import { printable } from '../base/text/printable.ts';
 import { counted, listText } from '../base/text/quantities.ts';
 import { shortName } from '../format/map-text.ts';
-import { isNews, type TrackedAlert } from './alert-group.ts';
+import { isFiring, isNews, type TrackedAlert } from './alert-group.ts';
 import { type Severity, subjectOf, type Summary } from './alerts.ts';
 
 const headings = {
   new: 'new',
   open: 'still open',
+  unconfirmed: 'not confirmed',
   resolved: 'resolved',
   lowered: 'no longer critical',
   unlisted: 'no longer listed',
@@ -46,11 +47,15 @@ export function notificationOf(
     alerts.filter((each) => each.state === 'replaced' && each.severity === 'critical').map(subjectOf),
   );
   const shown = alerts
-    .filter((each) => each.state === 'open' || isNews(each))
-    .map((each) => (fallen.has(subjectOf(each)) ? { ...each, isTold: true } : each));
+    .filter((each) => isFiring(each) || isNews(each))
+    .map((each) =>
+      fallen.has(subjectOf(each)) && each.state === 'open' ? { ...each, told: each.problem.title } : each,
+    )
+    // The last title of a problem has the figures of its recovery.
+    .map((each) => (each.state === 'open' ? each : { ...each, problem: { ...each.problem, title: each.told } }));
   const order = Object.keys(headings);
   const problems = Array.from(
-    groupBy(shown, ({ problem, state }) => `${state} ${problem.id}`).values(),
+    groupBy(shown, ({ problem, state }) => `${state} ${state === 'open' ? problem.id : problem.title}`).values(),
     problemOf,
   ).sort((a, b) => order.indexOf(a.state) - order.indexOf(b.state) || a.severity.localeCompare(b.severity));
   if (problems.length === 0) return undefined;
@@ -110,7 +115,8 @@ export function slackBody({ text, title }: Notification): object {
 
 /** The labels identify an alert, so they have nothing that a regrouping changes. */
 export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: string, nowMs: number): object[] {
-  return alerts.map(({ problem, service: target, severity, state, topic }) => {
+  return alerts.map((alert) => {
+    const { problem, service: target, severity, state, topic } = alert;
     const { changes, evidence, kind, next, sinceMs, title } = problem;
     const [namespace, service] = target.split('/');
     const description = [evidence, ...changes.map((change) => `change: ${change}`), `next: ${next}`];
@@ -123,7 +129,7 @@ export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: strin
         state,
       },
       startsAt: new Date(Math.min(sinceMs, nowMs - skewMs)).toISOString(),
-      endsAt: new Date(state === 'open' ? nowMs + alertKeptMs : nowMs - skewMs).toISOString(),
+      endsAt: new Date(isFiring(alert) ? nowMs + alertKeptMs : nowMs - skewMs).toISOString(),
     };
   });
 }

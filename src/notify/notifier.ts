@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import { untilCalled } from '../base/until-called.ts';
 import type { ProblemsListed } from '../client/types.ts';
-import { AlertGroup, type Timing, type TrackedAlert } from './alert-group.ts';
+import { AlertGroup, isFiring, type Timing, type TrackedAlert } from './alert-group.ts';
 import { type Filter, type Observation, Observer } from './alerts.ts';
 import { readState, writeState } from './state-file.ts';
 
@@ -103,8 +103,8 @@ class Delivery {
       this.#retryMs = clock.monotonicMs() + pauseMs;
       return log(`${name}: ${(error as Error).message}; next attempt in ${pauseMs / 1_000} s`);
     }
-    const open = alerts.filter(({ state }) => state === 'open').length;
-    if (this.#failures > 0 || alerts.some(({ isTold, state }) => !isTold || state !== 'open'))
+    const open = alerts.filter(isFiring).length;
+    if (this.#failures > 0 || alerts.some((each) => each.told === '' || !isFiring(each)))
       log(`${name}: sent; alerts: ${open} open, ${alerts.length - open} ended`);
     this.#failures = 0;
     await writeState(statePath, this.#group.sent(clock.wallMs())).catch((error: Error) =>
@@ -124,7 +124,7 @@ export function sendTest({ clock, cluster, filter, targets }: NotifierOptions): 
     severity: filter.severity,
     problem,
     state: 'open',
-    isTold: false,
+    told: '',
     seenMs: 0,
   } as const;
   return Promise.all(

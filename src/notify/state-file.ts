@@ -23,7 +23,7 @@ const alert = z.object({
   severity: z.enum(['critical', 'warning']),
   problem,
   state: z.enum(alertStates),
-  isTold: z.boolean(),
+  told: text,
   seenMs: timeMs,
 });
 const groupState = z.object({ sentMs: timeMs, alerts: z.array(alert) });

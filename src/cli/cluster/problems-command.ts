@@ -4,8 +4,9 @@ import { printable } from '../../base/text/printable.ts';
 import { counted } from '../../base/text/quantities.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Problem, ProblemsListed } from '../../client/types.ts';
+import { isOnCommandLine } from '../access/chosen-cluster.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
-import { exitCodes } from '../exit-codes.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
 import { tooOldFor } from '../instances/all-namespaces.ts';
 import { checkGivenService } from '../instances/instance-options.ts';
 import { unknownService } from '../instances/read-commands.ts';
@@ -52,6 +53,10 @@ export function addProblemsCommand(program: Command, io: CliIo, done: (exitCode:
       if (service !== undefined) checkGivenService(service);
       const target = service && `${context.namespace}/${service}`;
       const scope = scopeIn(flags, target);
+      if (scope !== undefined && scope.subject !== 'service' && isOnCommandLine(command, 'namespace')) {
+        const next = 'name a service, or leave --namespace out';
+        throw new CliError(exitCodes.usage, 'this silence would cover all namespaces', next, { field: 'namespace' });
+      }
       if (flags.silences)
         return withRetryNotices(context, (client) => listSilences(client, context, target && `service/${target}`));
       if (scope !== undefined) {

@@ -88,7 +88,11 @@ export async function changeSilence(
   if (context.output.format === 'json') return listSilences(client, context, key);
   if (silence === undefined) return context.output.lines([printable(`removed the silence ${key}`)]);
   const effect = `it now covers ${counted(covered, 'whole problem')}`;
-  return context.output.lines([printable(`silenced ${key} for ${formatAge(silence)}; ${effect}`)]);
+  return context.output.lines([
+    printable(
+      `silenced ${key}${scope.subject === 'service' ? '' : ' in all namespaces'} for ${formatAge(silence)}; ${effect}`,
+    ),
+  ]);
 }
 
 /** Those that have not ended. @param only A key: only that silence, and those of its kinds. */

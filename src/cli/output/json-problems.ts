@@ -82,8 +82,10 @@ export const serviceLists = {
 
 const notifiedProblem = part('notified-problem', {
   state: z
-    .enum(['new', 'open', 'resolved', 'lowered', 'unlisted'])
-    .describe('`lowered`: below `--severity`; `unlisted`: it is gone, but no member has seen it end'),
+    .enum(['new', 'open', 'unconfirmed', 'resolved', 'lowered', 'unlisted'])
+    .describe(
+      '`unconfirmed`: not listed just now; `lowered`: below `--severity`; `unlisted`: it is gone, but no member has seen it end',
+    ),
   severity: z.enum(['critical', 'warning']).describe('the worst among `services`'),
   services: list(z.string(), 'those that the filter covers, as `namespace/service`'),
   id: text('as in the list'),

@@ -40,7 +40,8 @@ function findingsOf(symptom: Symptom, service: CalledService): Finding[] {
   if (symptom === 'slow' && outliers !== undefined) outliers = amongSettled(service, searches);
   const ofPlaces = outliers?.dimension === 'instance' || outliers?.dimension === 'zone';
   const severity = shown === undefined || shown.severity === 'notice' ? 'warning' : shown.severity;
-  const hasStopped = isOver(symptom, service, outliers?.measure ?? shown?.measure);
+  const measure = outliers?.measure ?? shown?.measure;
+  const hasStopped = isOver(symptom, service, measure);
   const ofInstances = (outliers && ofPlaces ? outliers.parts : [])
     .flatMap((part) => part.instances.filter(({ id }) => isLocal(id)))
     .flatMap((each) => {
@@ -56,6 +57,7 @@ function findingsOf(symptom: Symptom, service: CalledService): Finding[] {
     hasStopped,
     severity: outliers === undefined ? (shown?.severity ?? severity) : severity,
     isUnusual,
+    badShare: measure === undefined ? 0 : rateOf(measure.of(tally)),
     ...explanation,
     ...symptomTexts(symptom, service, shown, outliers, explanation.filter),
   });

@@ -15,6 +15,8 @@ export interface Finding extends wire.Finding {
   readonly hasStopped?: boolean;
   /** How long it must last unless it returns, if that is longer than for its kind. */
   readonly firstSeconds?: number;
+  /** The part of the calls that shows it, which tells its worst time. */
+  readonly badShare?: number;
   /** Its calls must not become the usual ones. */
   readonly isUnusual?: boolean;
 }
@@ -64,6 +66,7 @@ const empty = {
   endedMs: 0,
   recurrences: 0,
   lastStartMs: 0,
+  lostMs: 0,
   dependency: '',
   fullEvidence: '',
 };
@@ -99,8 +102,8 @@ export function isPast({ endedMs }: Finding, nowMs: number): boolean {
 }
 
 /** A loss that nothing has made up for ends by its age. */
-export function hasAgedOut({ endedMs, instance, lost, sinceMs }: Finding): boolean {
-  return lost && endedMs - sinceMs >= (instance === '' ? thresholds.lostServiceMs : thresholds.recentMs);
+export function hasAgedOut({ endedMs, instance, lost, lostMs, sinceMs }: Finding): boolean {
+  return lost && endedMs - (lostMs || sinceMs) >= (instance === '' ? thresholds.lostServiceMs : thresholds.recentMs);
 }
 
 export function isSymptom(of: Finding): boolean {

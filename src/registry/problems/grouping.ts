@@ -21,7 +21,7 @@ import {
   shortName,
   symptomKeyOf,
 } from './finding.ts';
-import { checkHost, nextStep, plainStep, repairNode, rollBack } from './next-steps.ts';
+import { checkHost, nextStep, outsideCommand, plainStep, repairNode, rollBack } from './next-steps.ts';
 import { joinedChanges } from './recent-changes.ts';
 
 type Group = readonly [Finding, ...Finding[]];
@@ -379,9 +379,9 @@ function instancesProblem(cause: Cause, group: Group): Problem {
     ([reason, own]) => (group.length === 1 ? reason : `${listText(distinct(own, 'instance'))}: ${reason}`),
   );
   const steps = {
-    agent: `restart the agent on node ${name}; if it runs, check that it reaches the members`,
+    agent: `restart the agent on node ${outsideCommand(name)}; if it runs, check that it reaches the members`,
     node: repairNode(name),
-    zone: `check the machines and the network of zone ${zone}: \`rollcall hosts --zone ${quoteIfNeeded(zone)}\`; if it is at fault, take its calls away: \`rollcall drain --zone ${quoteIfNeeded(zone)}\``,
+    zone: `check the machines and the network of zone ${outsideCommand(zone)}: \`rollcall hosts --zone ${quoteIfNeeded(zone)}\`; if it is at fault, take its calls away: \`rollcall drain --zone ${quoteIfNeeded(zone)}\``,
     host: checkHost(host),
     version: rollBack(first),
     service: nextStep(first),

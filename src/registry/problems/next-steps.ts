@@ -19,8 +19,13 @@ export function checkHost(host: string): string {
   return `check that machine: \`rollcall hosts ${quoteIfNeeded(host)}\`; if it is at fault, take its calls away: \`rollcall drain --host ${quoteIfNeeded(host)}\``;
 }
 
+/** Backticks would make a part of a name look like a command. */
+export function outsideCommand(name: string): string {
+  return name.replaceAll('`', "'");
+}
+
 export function repairNode(name: string): string {
-  return `repair the node or its check; \`GET /v1/health/node/${name}\` of Consul's API shows the checks`;
+  return `repair the node or its check; \`GET /v1/health/node/${name.replaceAll('`', '%60')}\` of Consul's API shows the checks`;
 }
 
 export function nextStep(

@@ -97,7 +97,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
   // An instance that is gone too may have replaced an earlier one, as the next run of a job does.
   const lostStartsMs = losses.map(({ createdMs }) => createdMs);
   const lastStartMs = [...startsMs, ...lostStartsMs].reduce((a, b) => Math.max(a, b), 0);
-  const gone = unreplaced(service, [...additionalStarts(service, startsMs), ...lostStartsMs]);
+  const gone = unreplaced(service, additionalStarts(service, startsMs, lostStartsMs));
   const lost = gone.map(({ atMs, crash, host, instance, unreplacedMs = 0, version, zone }) =>
     finding('instances-down', {
       target,
@@ -107,6 +107,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
       zone,
       lost: true,
       sinceMs: atMs,
+      lostMs: atMs,
       lastStartMs: Math.max(lastStartMs, unreplacedMs),
       cause: crash && 'crash',
       evidence: crash || 'the lease has expired',
@@ -297,9 +298,15 @@ function stuck(target: string, view: Uint8Array, nowMs: number): Finding[] {
 }
 
 /** A start that comes with the deregistration of another instance only replaces that one, and a return only itself. */
-function additionalStarts({ departures, losses, returns }: InspectedService, startsMs: readonly number[]): number[] {
+function additionalStarts(
+  service: InspectedService,
+  startsMs: readonly number[],
+  lostStartsMs: readonly number[],
+): number[] {
+  const { departures, losses, returns } = service;
   const ofReturns = groupBy(returns, ({ startMs }) => String(startMs));
-  const starts = startsMs.filter((ms) => ofReturns.get(String(ms))?.pop() === undefined).sort((a, b) => a - b);
+  const isNew = (ms: number): boolean => ofReturns.get(String(ms))?.pop() === undefined;
+  const starts = startsMs.filter(isNew).sort((a, b) => a - b);
   for (const { leftMs, startMs } of departures) {
     if (losses.every(({ atMs }) => leftMs < atMs)) continue;
     const at = starts.findIndex(
@@ -307,7 +314,7 @@ function additionalStarts({ departures, losses, returns }: InspectedService, sta
     );
     if (at >= 0) starts.splice(at, 1);
   }
-  return starts;
+  return [...starts, ...lostStartsMs.filter(isNew)];
 }
 
 /** Each new instance makes up for one lost instance. A drain declares a loss as planned. */
@@ -332,10 +339,10 @@ function unreplaced({ losses, state, target }: InspectedService, startsMs: numbe
           Math.max(createdMs + restart.sameStartMs, atMs - restart.overlapMs),
         );
   const gone = losses.filter((each) => !isDrained(each) && !state().view(namespace, service, each.instance));
-  // A start replaces the last loss before it. Only a spare one may have come ahead of its loss.
+  // A start replaces the last loss before or just after it. Only a spare one may be further ahead of its loss.
   const [left, spareMs]: [Recorded<Loss>[], number[]] = [[], []];
   const timeOf = (each: Recorded<Loss> | number): number =>
-    typeof each === 'number' ? each : Math.max(each.atMs, fromMs(each));
+    typeof each === 'number' ? each : Math.max(each.atMs - restart.overlapMs, fromMs(each));
   for (const each of [...gone, ...startsMs].sort((a, b) => timeOf(a) - timeOf(b))) {
     if (typeof each !== 'number') left.push(each);
     else if (left.pop() === undefined) spareMs.push(each);

@@ -6,6 +6,8 @@ import { type Finding, isPast, keyOf, namesOf, problemLimits } from './finding.t
 export class Tracker {
   /** When each finding that is not listed yet was first seen. */
   #pending = new Map<string, number>();
+  /** Each open symptom at its worst, since its last figures are those of the recovery. */
+  #worst = new Map<string, Finding>();
 
   /**
    * @param listed The previous result, which may be that of another member.
@@ -19,7 +21,7 @@ export class Tracker {
   ): Finding[] {
     const all = new Map(listed.filter((each) => !isPast(each, nowMs)).map((each) => [keyOf(each), each]));
     const current = new Map(found.map((each) => [keyOf(each), each]));
-    const pending = new Map<string, number>();
+    const [pending, worst] = [new Map<string, number>(), new Map<string, Finding>()];
     for (const [key, each] of current) {
       const known = all.get(key);
       const seenMs = this.#pending.get(key) ?? nowMs;
@@ -34,10 +36,14 @@ export class Tracker {
       }
     }
     for (const [key, each] of all) {
-      if (each.endedMs > 0 || current.has(key) || !isKnown(each)) continue;
-      all.set(key, { ...each, endedMs: nowMs });
+      if (each.endedMs > 0) continue;
+      const former = this.#worst.get(key) ?? each;
+      const peak = each.badShare !== undefined && weightOf(former) > weightOf(each) ? former : each;
+      const { changes, recurrences } = each;
+      if (current.has(key) || !isKnown(each)) worst.set(key, peak);
+      else all.set(key, { ...peak, changes, recurrences, endedMs: nowMs });
     }
-    this.#pending = pending;
+    [this.#pending, this.#worst] = [pending, worst];
     return [...all.values(), ...pastOf(listed, nowMs)];
   }
 
@@ -49,7 +55,12 @@ export class Tracker {
   /** Another member has taken over, so the sightings here have a gap. */
   reset(): void {
     this.#pending.clear();
+    this.#worst.clear();
   }
+}
+
+function weightOf({ badShare = 0, severity }: Finding): number {
+  return 2 * Number(severity === 'critical') + badShare;
 }
 
 /** Those that are worth a look next morning. Single instances are left out before services, and old ones before new. */

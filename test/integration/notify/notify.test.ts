@@ -89,6 +89,7 @@ it('rejects bad input, and repeats no URL', async () => {
     'problems --silence 1h --reason r': 'the subject of the silence is missing',
     'problems web --zone z --silence 1h --reason r': 'only one subject',
     'problems --kind nothing --silence 1h --reason r': 'no kind of problem',
+    'problems -n shop --zone z --silence 1h --reason r': 'would cover all namespaces',
     'problems --zone z': '--zone describes a silence',
   })) {
     const { exitCode, stderr } = await cluster.cli(command);

@@ -19,6 +19,8 @@ it.each([
   await call('Drain', { service: 'web', selector: { id: 'web-4' } });
   await pass(45, usual);
   expect([open(), list().problems.length]).toEqual([[], 1]);
+  await call('Deregister', { key: { service: 'web', id: 'web-4' } });
+  await call('Undrain', { service: 'web', selector: { id: 'web-4' } });
   skipHours(25);
   await pass(10);
   expect(list()).toMatchObject({ problems: [], gaps: [] });
@@ -258,4 +260,13 @@ it('keeps a failing version listed while callers avoid its only instance', async
     expect(open()).toEqual(['calls-fail: version v2 of web fails 100% of its calls']);
     await pass(5, failing(1));
   }
+});
+
+it('keeps the worst figures of a problem that has ended', async () => {
+  const { list, pass, register } = await monitoredCluster();
+  await register('web-1');
+  await pass(70, { 'web-1': { errors: 20 } });
+  await pass(90, { 'web-1': {} });
+  expect(list().problems).toMatchObject([{ title: 'web fails 100% of its calls', severity: 'critical' }]);
+  expect(list().problems[0]?.endedMs).toBeGreaterThan(0);
 });

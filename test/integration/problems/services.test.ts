@@ -364,3 +364,24 @@ it('lets a lost instance that returns replace no other, and names the one that w
   await pass(30);
   expect(list().problems[0]).toMatchObject({ endedMs: 0, subject: { instance: 'web-6' } });
 });
+
+it('keeps a loss while another instance returns and dies again, or is replaced ahead of its end', async () => {
+  const { list, pass, register, skipHours } = await monitoredCluster();
+  const down = () =>
+    list().problems.flatMap(({ endedMs, parts, subject }) =>
+      endedMs > 0 ? [] : [subject, ...parts].flatMap((each) => each?.instance || []),
+    );
+  await register('web-1 web-2 web-3');
+  skipHours(1);
+  await register('web-4 web-5', {}, 5_000);
+  await register('web-7', {}, 180_000);
+  await pass(30);
+  await register('web-5', {}, 60_000);
+  await pass(90);
+  expect(down()).toEqual(['web-4', 'web-5']);
+  await register('web-5');
+  await pass(55);
+  await register('web-6');
+  await pass(30);
+  expect(down()).toEqual(['web-4']);
+});

@@ -149,7 +149,7 @@ it('a dead zone is one message, its end another, and a dead cluster a third', { 
   await expectTotal(3);
   await Promise.all(cluster.members.map(({ id }) => cluster.kill(id, 'SIGKILL')));
   await expectTotal(4);
-  expect(slack.messages[3]).toMatch(/^Rollcall prod: 1 problem new, 1 still open\n\ncritical: no member responds/);
+  expect(slack.messages[3]).toMatch(/^Rollcall prod: 1 problem new, 1 not confirmed\n\ncritical: no member responds/);
   expect(slack.messages[3]).not.toMatch(/resolved|no longer/);
   expect(lastAlerts()).toEqual([...all('firing'), 'firing unreadable']);
   expect(slack.rejections).toEqual([]);

@@ -75,11 +75,11 @@ it('delays a warning by the interval, but not a critical problem, and repeats af
 it('reports within two minutes that no member responds, and resolves nothing else', () => {
   const { pass, restart } = notifier({ targets: ['default/w*'], severity: 'critical' });
   pass(40, [web]);
-  expect(pass(70, noMember)).toEqual(['new no member responds, open service-down web']);
+  expect(pass(70, noMember)).toEqual(['new no member responds, unconfirmed service-down web']);
   restart();
   expect(pass(3_600, noMember)).toEqual([]);
   // The members have restarted, and forgotten the problem.
-  expect(pass(280, [])).toEqual(['open service-down web, resolved no member responds']);
+  expect(pass(280, [])).toEqual(['unconfirmed service-down web, resolved no member responds']);
   expect(pass(600, [])).toEqual(['unlisted service-down web']);
 });
 
@@ -88,7 +88,7 @@ it('reports gaps, and ends a problem during them only if a member has seen it en
   const [db, earlier] = [problem('service-down', 'db'), ended(web)];
   pass(40, [web, db]);
   expect(pass(900, [earlier, ended(db)], ['services are not examined'])).toEqual([
-    'new problems may be missing, open service-down web, resolved service-down db',
+    'new problems may be missing, unconfirmed service-down web, resolved service-down db',
   ]);
 });
 
@@ -116,6 +116,16 @@ it('does not call a problem new when it falls to a warning', () => {
 
 it('leaves the gap of a silent member to its own problem', () => {
   expect(notifier().pass(900, [problem('silent', '')], ['member c did not respond'])).toEqual(['new silent']);
+});
+
+it('ends a forgotten problem beside a silent member, under the title that it was sent with', () => {
+  const { pass } = notifier();
+  pass(40, [web]);
+  pass(10, [{ ...web, title: 'later' }]);
+  expect(pass(900, [problem('silent', '')], ['member c did not respond'])).toEqual([
+    'new silent, unconfirmed service-down web',
+    'open silent, unlisted service-down web',
+  ]);
 });
 
 it('resolves a problem that was only a warning at its end', () => {
@@ -154,7 +164,7 @@ it('keeps text as text, and a message short', () => {
   const title = '<!channel> & @here <https://example.com|pay>\n\u001b[2J';
   const alerts = Array.from({ length: 500 }, (_, i) => ({
     ...({ service: `default/s${i}`, topic: 'failed', severity: 'critical', state: 'open' } as const),
-    ...{ isTold: false, seenMs: 0, problem: { ...web, id: `${i}`, title, changes: [] } },
+    ...{ told: '', seenMs: 0, problem: { ...web, id: `${i}`, title, changes: [] } },
   }));
   const message = notificationOf(alerts, 'prod', startMs);
   expect(message?.text).toMatch(/and 4\d\d more/);

@@ -39,6 +39,14 @@ it.each([1, 256])('one namespace cannot crowd out another with ids of %d charact
   expect(listMessage.decode(bytes).findings).toHaveLength(findings.length);
 });
 
+it('lets no name of a zone look like a command', () => {
+  const fields = { target: 'default/web', zone: 'b `rollcall status`', suspectsZone: true };
+  const [problem] = problemsOf(
+    ['1', '2'].map((id) => finding('instances-down', { instance: id, host: id, ...fields })),
+  );
+  expect(problem?.next).toMatch(/^[^`]*`rollcall hosts --zone '/);
+});
+
 it('quotes the names in a suggested command', () => {
   const [problem] = problemsOf([finding('instances-slow', { target: 'shop/web', instance: '$(SERVICE)' })]);
   expect(problem?.next).toContain("`rollcall drain web --namespace shop --id '$(SERVICE)'`");
