@@ -50,7 +50,8 @@ it('pages through all of it', async () => {
 });
 
 it('keeps the JSON of released scripts, unless it is asked for the timeline', async () => {
-  const json = async (flags: string) => JSON.parse(await cluster.must(`history web -o json --limit 1 ${flags}`));
+  const json = async (flags: string): Promise<unknown> =>
+    JSON.parse(await cluster.must(`history web -o json --limit 1 ${flags}`));
   expect(await json('')).toMatchObject({ changes: [{ kind: 'updated', aspect: 'route' }] });
   expect(await json('--timeline')).toMatchObject({ changes: [], serviceChanges: [{ kind: 'route', removed: true }] });
 });

@@ -33,7 +33,7 @@ it('tells each target of an outage once, through a restart, and honours a silenc
   await cluster.must('config set web/pool 0');
   const first = start();
   await clock.advanceUntil(() => slack.got.length > 0);
-  expect(JSON.parse(slack.got[0]?.body ?? '').text).toMatch(
+  expect((JSON.parse(slack.got[0]?.body ?? '') as { text: string }).text).toMatch(
     /^Rollcall prod: 1 problem new\n\ncritical: web has no healthy instance.*\nchange: setting web\/pool changed/s,
   );
   expect(alertmanager.got[0]).toMatchObject({ url: '/am/api/v2/alerts', authorization: `Basic ${btoa('me:p@ss')}` });

@@ -324,8 +324,8 @@ it('marks a problem of several services as silenced once all of them are, until 
   const silence = async (key: string) => {
     await call('ConfigPut', { namespace: 'rollcall-silences', key, value, reason: 'known' });
     await pass(5);
-    const [{ affected = [], silence: whole } = {}] = list().problems;
-    return [affected.flatMap(({ service, silenced }) => (silenced ? service : [])), whole?.reason];
+    const [first] = list().problems;
+    return [first?.affected.flatMap(({ service, silenced }) => (silenced ? service : [])), first?.silence?.reason];
   };
   expect(await silence('service/default/cart/calls-slow')).toEqual([[], undefined]);
   expect(await silence('service/default/web')).toEqual([['default/web'], undefined]);

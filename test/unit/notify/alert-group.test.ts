@@ -27,7 +27,7 @@ function notifier(filter: Filter = { targets: [], severity: 'warning' }) {
   return {
     ended: (of: Problem): Problem => ({ ...of, endedMs: nowMs + 1 }),
     restart: () => ([group, observer] = [new AlertGroup(timing, saved), new Observer(filter, nowMs)]),
-    pass(seconds: number, problems: readonly Problem[] | Error, gaps: readonly string[] = []): string[] {
+    pass: (seconds: number, problems: readonly Problem[] | Error, gaps: readonly string[] = []): string[] => {
       const messages: string[] = [];
       for (let passed = 0; passed < seconds; passed += 10) {
         nowMs += 10_000;
@@ -164,7 +164,9 @@ it('keeps text as text, and a message short', () => {
   const title = '<!channel> & @here <https://example.com|pay>\n\u001b[2J';
   const alerts = Array.from({ length: 500 }, (_, i) => ({
     ...({ service: `default/s${i}`, topic: 'failed', severity: 'critical', state: 'open' } as const),
-    ...{ told: '', seenMs: 0, problem: { ...web, id: `${i}`, title, changes: [] } },
+    told: '',
+    seenMs: 0,
+    problem: { ...web, id: `${i}`, title, changes: [] },
   }));
   const message = notificationOf(alerts, 'prod', startMs);
   expect(message?.text).toMatch(/and 4\d\d more/);
