@@ -8,7 +8,7 @@ Examples:
   rollcall notify --slack slack-url.txt
   rollcall notify --slack slack-url.txt --test
   rollcall notify --alertmanager http://127.0.0.1:9093
-  rollcall notify --namespace shop --service 'pay*' --severity critical -- ./page.sh`;
+  rollcall notify -n shop --service 'pay*' --severity critical -- ./page.sh`;
 
 export function addNotifyCommand(
   program: Command,
