@@ -24,8 +24,11 @@ const standalone = [
 ].map(pathOf);
 /** These pages assume a running cluster with one service. */
 const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades'].map(pathOf);
-/** By test/release/scripts/membership-page.test.ts under load, pages.test.ts, and test/release/deployment/helm.test.ts. */
-const followedElsewhere = ['membership', 'undo', 'configuration-in-git', 'helm'].map(pathOf);
+/**
+ * By test/release/scripts/membership-page.test.ts under load, pages.test.ts, test/release/deployment/helm.test.ts and
+ * test/integration/notify.
+ */
+const followedElsewhere = ['membership', 'undo', 'configuration-in-git', 'helm', 'notifications'].map(pathOf);
 /** A configuration snippet, and a flag and variable that join.test.ts uses. No test runs a replica in Kubernetes. */
 const partlyCovered = [pathOf('capacity'), pathOf('read-replicas')];
 /** Its steps need a provider. test/release/login does the same with one. */

@@ -5,6 +5,7 @@ import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { readText } from '../../kit/project/project.ts';
 
 /** Records the bodies that it accepts. The first `rejections` get 429. */
 async function receiver(rejections = 0) {
@@ -75,6 +76,20 @@ it('tests each target, and names those that fail', async () => {
   ]);
   const document = jsonDocuments['rollcall.notification.v1'].parse(JSON.parse(readFileSync(out, 'utf8')));
   expect(document.problems).toMatchObject([{ kind: 'test', state: 'new' }]);
+});
+
+it('runs the commands of its page, each notifier as a test', async () => {
+  const cluster = await startCluster();
+  const slack = await receiver();
+  const file = cluster.scratch.write('url.txt', slack.url);
+  await cluster.must('register web --id a --endpoint main=http://127.0.0.1:80 --persistent');
+  const lines = readText('docs/operating/notifications.md').match(/^rollcall .*/gm) ?? [];
+  for (const line of lines) {
+    const words = Array.from(line.matchAll(/'([^']*)'|\S+/g), ([word, quoted]) => quoted ?? word).slice(1);
+    const args = words.map((word) => (word.endsWith('url.txt') ? file : word === './page.sh' ? 'true' : word));
+    await cluster.must(args[0] === 'notify' ? args.toSpliced(1, 0, '--test') : args);
+  }
+  expect([lines.length, slack.got.length]).toEqual([9, 3]);
 });
 
 it('rejects bad input, and repeats no URL', async () => {
