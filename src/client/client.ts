@@ -92,6 +92,8 @@ export class RollcallClient {
   readonly #keepers: LeaseKeepers;
   readonly #sessions: Sessions;
   readonly #locks: Locks;
+  /** @internal Reports a problem that only affects mutual TLS. Undefined if the client has no identity. */
+  readonly identityWarner: ((message: string) => void) | undefined;
   readonly #resolving: ResolverParts;
   readonly #fetched: KeptResolvers;
   readonly #spans: ClientSpans | undefined;
@@ -151,6 +153,7 @@ export class RollcallClient {
     const feeds = { follows, watchSet: this.watchSet.bind(this), cache, rules: new Map() };
     const identity = identityFrom(options, clock, defaults.warn);
     this.#resolving = { ...feeds, identity, spans: this.#spans, reporter: this.#reporter, ...shared };
+    this.identityWarner = this.#resolving.identity && defaults.warn;
     this.config = new ConfigOrders(this.#send, { pool, cache, ...shared });
     this.#watchStream = new WatchStream({ pool, clock, random, failFast });
     this.#locks = new Locks({ client: this, send: this.#send, pool, clock, random, callTimeoutMs });
@@ -398,11 +401,6 @@ export class RollcallClient {
    */
   resolver(service: string, options: ResolverOptions = {}): ServiceResolver {
     return new ServiceResolver(service, this.#defaults.instance(options), this.#resolving);
-  }
-
-  /** @internal Reports a problem that only affects mutual TLS. Undefined if the client has no identity. */
-  get identityWarner(): ((message: string) => void) | undefined {
-    return this.#resolving.identity && this.#defaults.warn;
   }
 
   /**
