@@ -85,6 +85,7 @@ tracing:
 anonymous: true
 
 # Required. The services that callers may reach, by name. No other can be called through this gateway.
+# The name "*" stands for all other services of its namespace; /register then needs a token.
 services:
   web:
     # The namespace of the service. Default: default

@@ -26,6 +26,9 @@ const rateMax = 1_000_000;
 /** Matches the client's limit. */
 const serversMax = 64;
 
+/** The key in `services` that stands for every service without a key of its own. */
+export const anyService = '*';
+
 /** 0: no limit. */
 const rate = () => wholeNumber(0, rateMax, 'calls a second').default(0);
 
@@ -103,6 +106,13 @@ export interface GatewayConfig extends Omit<CheckedConfig, 'registry'> {
   readonly registry: Omit<CheckedConfig['registry'], AddressKey> & Readonly<Record<AddressKey, readonly string[]>>;
 }
 
+export type ServiceSettings = GatewayConfig['services'][string];
+
+/** Undefined: the gateway does not serve it. */
+export function settingsOf({ services }: GatewayConfig, name: string): ServiceSettings | undefined {
+  return services[Object.hasOwn(services, name) ? name : anyService];
+}
+
 /**
  * Reads and checks the configuration of a gateway.
  *
@@ -154,7 +164,7 @@ export function gatewayConfigOf(
     return [name, { tokenFile: absolute(remote.tokenFile), ca: absolute(remote.ca) }] as const;
   });
   const services = Object.entries(config.services).map(([name, service]) => {
-    if (!isService(name))
+    if (name !== anyService && !isService(name))
       reject(
         ['services', name],
         'is not a service name; name each service, with at most 128 of a-z, 0-9, "-", "." and "_"',

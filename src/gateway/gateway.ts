@@ -1,8 +1,8 @@
+import type { FileRegistry } from '@bufbuild/protobuf';
 import type { EventEmitter } from 'node:events';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { hostname } from 'node:os';
-import { RetryBudget } from '../domain/balance/retries.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
 import type { Random } from '../base/random.ts';
 import type { RollcallClient } from '../client/client.ts';
@@ -13,22 +13,20 @@ import { operatingRoutes } from '../daemon/http/operating-routes.ts';
 import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { openCallers } from './caller-tokens.ts';
-import { RateLimit } from './known-callers.ts';
 import { type CertificateFiles, openCertificate } from './listener/certificate-files.ts';
 import type { IdentityKeeper } from '../identity-keeper/identity-keeper.ts';
-import type { GatewayConfig } from './config.ts';
+import { anyService, type GatewayConfig } from './config.ts';
 import { multiplexProtocols } from './listener/protocol-multiplexer.ts';
 import type { CallReport } from './telemetry/call-record.ts';
 import { GatewayServer, type ServedService } from './listener/gateway-server.ts';
-import { type RemoteHopLookup, openRemoteGateways } from './remote-gateways.ts';
+import { openRemoteGateways } from './remote-gateways.ts';
 import { GatewayMetrics } from './telemetry/gateway-metrics.ts';
-import { GrpcCalls } from './grpc/grpc-calls.ts';
 import type { GrpcJson } from './grpc/grpc-json.ts';
 import { GrpcProxy } from './grpc/grpc-proxy.ts';
 import { createHttp2Server } from './listener/http2-server.ts';
 import { keeperOf } from './own-identity.ts';
 import { PlainRoutes } from './routes/plain-routes.ts';
-import { resolverOptions } from './selection.ts';
+import { type OpenService, ServedServices } from './served-services.ts';
 import { clientOf, typesOf, usable } from './start-files.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
 
@@ -59,8 +57,8 @@ export class Gateway {
   readonly #client: RollcallClient;
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<ServerHttp2Session>();
-  readonly #grpc = new Map<string, GrpcCalls>();
   readonly #files: { close(): void }[] = [];
+  #services: ReadonlyMap<string, OpenService> = new Map();
   #keeper: IdentityKeeper | undefined;
   #server: GatewayServer | undefined;
   #http: HttpServer | undefined;
@@ -88,15 +86,22 @@ export class Gateway {
     const { clock, config, onCall, onFault, onRejected, random } = this.#options;
     const far = await usable('remotes', openRemoteGateways(config, { clock, onRejected }));
     this.#files.push(far.files);
-    const services = this.#services(far.findHop);
-    const metrics = new GatewayMetrics(services);
-    const resolvers = new Map([...services].map(([name, { resolver }]) => [name, resolver]));
+    const services = new ServedServices({
+      client: this.#client,
+      settings: config.services,
+      findHop: far.findHop,
+      clock,
+      onDropped: (name) => metrics.forget(name),
+    });
+    const open = (this.#services = services.open);
+    const metrics = new GatewayMetrics(open);
     const types = await usable('services', typesOf(config));
+    const typesFor = (name: string): FileRegistry | undefined => types.get(services.isListed(name) ? name : anyService);
     let loaded: Promise<GrpcJson> | undefined;
     // Loaded by the first call that needs it: few gateways do.
     const grpcJson = (): Promise<GrpcJson> =>
-      (loaded ??= import('./grpc/grpc-json.ts').then(({ GrpcJson }) => new GrpcJson(this.#grpc, clock, types)));
-    const plain = new PlainRoutes({ client: this.#client, config, resolvers, grpcJson, clock });
+      (loaded ??= import('./grpc/grpc-json.ts').then(({ GrpcJson }) => new GrpcJson(open, clock, typesFor)));
+    const plain = new PlainRoutes({ client: this.#client, config, services, grpcJson, clock });
     const pseudonym = `rollcall-${Buffer.from(random.bytes('pseudonym', 6)).toString('hex')}`;
     const { callers, files } = await usable('callers', openCallers(config, { clock, onRejected }));
     this.#files.push(files);
@@ -118,10 +123,10 @@ export class Gateway {
       },
       onFault,
     }));
-    await this.#known([...resolvers.values()]);
+    await this.#known([...open.values()].map(({ resolver }) => resolver));
     const port = await this.#listen(gateway, pseudonym);
     if (config.metrics === '') return { port, metricsPort: undefined };
-    const routes = operatingRoutes({ metrics, health: () => healthOf(services, this.#lacksCertificate()) });
+    const routes = operatingRoutes({ metrics, health: () => healthOf(open, this.#lacksCertificate()) });
     this.#http = new HttpServer({ quotas: new Quotas(), routes, clock, onError: onFault });
     return { port, metricsPort: await this.#http.start(config.metrics.host, config.metrics.port) };
   }
@@ -159,7 +164,7 @@ export class Gateway {
     await nextTurn(clock);
     for (const files of this.#files) files.close();
     this.#server?.close();
-    for (const calls of this.#grpc.values()) calls.close();
+    for (const { grpc } of this.#services.values()) grpc.close();
     await this.#keeper?.close();
     this.#client.close();
     await this.#spans?.close(Math.min(graceMs, spansGraceMs));
@@ -190,7 +195,7 @@ export class Gateway {
     }
     const grpc = new GrpcProxy({
       server: gateway,
-      calls: this.#grpc,
+      services: this.#services,
       pseudonym,
       trustedProxies: config.trustedProxies,
     });
@@ -204,29 +209,6 @@ export class Gateway {
       http1.once('error', reject);
       http1.listen(config.listen, () => resolve((http1.address() as AddressInfo).port));
     });
-  }
-
-  #services(findHop: RemoteHopLookup): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
-    const { clock, config } = this.#options;
-    return new Map(
-      Object.entries(config.services).map(([name, settings]) => {
-        const { callsPerSecond, host, serverName, timeoutMs } = settings;
-        const resolver = this.#client.resolver(name, {
-          ...resolverOptions(settings),
-          viaGateways: true,
-          withInstances: true,
-        });
-        const gate = new RateLimit(callsPerSecond || Infinity, clock);
-        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, serverName, findHop };
-        // An instance may serve both HTTP and gRPC, on different ports.
-        const onChange = (): void => calls.update();
-        const grpcOptions = { ...resolverOptions(settings), prefer: ['grpc'], viaGateways: true, onChange };
-        const grpcResolver = this.#client.resolver(name, grpcOptions);
-        const calls = new GrpcCalls({ ...service, resolver: grpcResolver }, clock);
-        this.#grpc.set(name, calls);
-        return [name, service];
-      }),
-    );
   }
 }
 

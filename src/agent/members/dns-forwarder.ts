@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { agentPaths } from '../../frontends/consul/agent-protocol.ts';
-import { headerBytes, type Query, type ResponseCode, responseCodes } from '../../frontends/dns/query.ts';
+import { codeOf, headerBytes, type Query, type ResponseCode } from '../../frontends/dns/query.ts';
 import type { DnsResult, QuerySource } from '../../frontends/dns/responder.ts';
 import { DnsResponse } from '../../frontends/dns/response.ts';
 import { agentLimits } from '../limits.ts';
@@ -10,7 +10,6 @@ import type { MemberResponse } from './transport.ts';
 
 /** How long a query waits for the members. Resolvers give up after 5 s. */
 const waitMs = { uncached: 4_500, cached: 1_000, down: 100 };
-const codeNames = Object.keys(responseCodes) as readonly ResponseCode[];
 
 /** Resolves DNS queries through the members' HTTP port, which has TLS and failover. */
 export class DnsForwarder {
@@ -45,7 +44,7 @@ export class DnsForwarder {
     head.copy(bytes, 0, 0, 2);
     bytes.writeUInt8((bytes.readUInt8(2) & 0xfe) | (head.readUInt8(2) & 1), 2);
     head.copy(bytes, headerBytes, headerBytes);
-    return { bytes, code: codeNames.find((name) => responseCodes[name] === (bytes.readUInt8(3) & 0xf)) ?? 'SERVFAIL' };
+    return { bytes, code: codeOf(bytes) };
   }
 
   rejection(query: Query, isTruncated: boolean): DnsResult {

@@ -1,9 +1,5 @@
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import type { AddressInfo } from 'node:net';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
@@ -17,6 +13,9 @@ import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { packageVersion } from '../package-version.ts';
 import { parseInteger } from '../values.ts';
+import type { DevNetwork, NetworkFlags } from './dev-network.ts';
+import { devNetworkOf, hostOf, isOwnHost, loopback, ownNetworks, parseListen } from './dev-network.ts';
+import { anyPorts, consulPort, devPort, devPortMax, dnsPort, type Ports, portsFrom } from './dev-ports.ts';
 
 const devExamples = `
 Examples:
@@ -24,15 +23,8 @@ Examples:
   rollcall dev --demo
   rollcall dev --data ./registry
   rollcall dev --port 0
+  rollcall dev --listen 0.0.0.0 --advertise rollcall
   rollcall dev --otlp http://127.0.0.1:4318`;
-
-const loopback = '127.0.0.1';
-/** Clients, peers, HTTP and `listen.web` use this port and the next three. */
-const devPort = 7400;
-const devPortMax = 65_533;
-/** The default port of Consul clients. */
-const consulPort = 8500;
-const dnsPort = 7453;
 
 /** The default timeouts with coarser ticks: a single member has no peers, and each tick wakes an idle process. */
 const idleTicks = { tickMs: 100, heartbeatTicks: 1, electionTicksMin: 5, electionTicksMax: 10 };
@@ -42,14 +34,14 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
     .command('dev')
     .summary('run a single member to try things out')
     .description(
-      'Runs a single member until Ctrl-C, reachable only from this machine. Its data is in a temporary directory, ' +
-        'which is removed at the end; --data keeps it.',
+      'Runs a single member until Ctrl-C, reachable only from this machine unless you give --listen. Its data ' +
+        'is in a temporary directory, which is removed at the end; --data keeps it.',
     )
     .addOption(
       new Option(
         '--demo',
         'also run a small shop with real calls, a bad canary, a dead host and versions to roll out',
-      ).conflicts('data'),
+      ).conflicts(['data', 'listen']),
     )
     .option('--data <dir>', 'keep the data in this directory')
     .option(
@@ -59,16 +51,30 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
       parsePort,
       devPort,
     )
+    .option(
+      '--listen <address>',
+      'serve other containers or machines at this IP address, such as 0.0.0.0; everyone who can connect is an ' +
+        'administrator. DNS then uses port 53 if it can, and resolves other names too',
+      parseListen,
+    )
+    .option(
+      '--advertise <host>',
+      'the name at which they reach the member (default: the host in ROLLCALL_SERVER if that is this machine, ' +
+        'else its first address)',
+    )
     .option('--otlp <url>', 'send spans to this collector, by OTLP over HTTP')
     .addHelpText('after', devExamples)
     .action(async (flags: DevFlags, command: Command) => {
       startWorkerEarly();
       const context = contextOf(command, io);
-      done(await runDev(context, flags, await (flags.port === 0 ? anyPorts() : portsFrom(flags.port, context))));
+      const network = await devNetworkOf(flags, context.servers);
+      const ports = await (flags.port === 0 ? anyPorts(network) : portsFrom(flags.port, network, context.output));
+      done(await runDev(context, flags, ports, network));
     });
 }
 
-async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, ports: Ports): Promise<number> {
+async function runDev(context: CliContext, flags: DevFlags, ports: Ports, network: DevNetwork): Promise<number> {
+  const { data, demo, otlp = '' } = flags;
   const { memberConfigOf } = await import('../../server/config/config.ts');
   const { runMember } = await import('../../server/run-member.ts');
   const shop = demo && new (await import('./demo/demo-shop.ts')).DemoShop();
@@ -78,11 +84,16 @@ async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, 
   const directory = temporary ?? data ?? '.';
   try {
     // JSON is YAML: this goes through the same checks as a configuration file.
-    const text = JSON.stringify({ ...settingsOf(directory, ports), tracing: { endpoint: otlp } });
+    const text = JSON.stringify({ ...settingsOf(directory, ports, network), tracing: { endpoint: otlp } });
     const config = configOf(() => memberConfigOf(text, 'rollcall dev', workingDirectory, context.io.environment));
     const onReady = (info: ReadyInfo): void => {
-      const report = (isDemo: boolean): void =>
-        printReady(context, info, { directory: config.dataDirectory, temporary: temporary !== undefined, isDemo });
+      const [port] = ports.row;
+      const server = isDefaultTarget(context, network, port) ? '' : ` --server ${addressOf(network.local, port)}`;
+      const shown = { directory: config.dataDirectory, temporary: temporary !== undefined, server };
+      const report = (isDemo: boolean): void => {
+        printReady(context, reachedAt(network.advertised, info), { ...shown, isDemo });
+        printWarnings(context, network, port);
+      };
       if (shop === undefined) return report(false);
       shop.start(info.clientAddress).then(
         () => report(true),
@@ -93,7 +104,7 @@ async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, 
         },
       );
     };
-    const consul = ports.consul === undefined ? {} : { furtherWeb: { host: loopback, port: ports.consul } };
+    const consul = ports.consul === undefined ? {} : { furtherWeb: { host: network.host, port: ports.consul } };
     const options = { version: packageVersion(), onReady, releasePorts: ports.release, stopsOnHangup: true };
     return await runMember(config, { ...options, ...consul });
   } finally {
@@ -104,24 +115,70 @@ async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, 
   }
 }
 
-function settingsOf(dataDirectory: string, ports: Ports): object {
-  const [client, peer, http, web] = ports.row.map((port) => (port === undefined ? '' : `${loopback}:${port}`));
+function settingsOf(dataDirectory: string, ports: Ports, network: DevNetwork): object {
+  const { advertised, host, isOpen, names } = network;
+  const [client, peerPort, http, web] = ports.row;
+  const at = (port: number | undefined): string => (port === undefined ? '' : addressOf(host, port));
+  // A single member has no peers.
+  const peer = addressOf(loopback, peerPort);
   return {
     memberId: 'dev',
     dataDirectory,
-    initialMembers: [{ id: 'dev', peer, client }],
-    listen: { client, peer, http, web, dns: ports.dns === undefined ? '' : `${loopback}:${ports.dns}` },
+    initialMembers: [{ id: 'dev', peer, client: addressOf(advertised, client) }],
+    listen: { client: at(client), peer, http: at(http), web: at(web), dns: at(ports.dns), webNames: names },
     log: { level: 'warn' },
     // Lets the user try every feature.
     auth: { administrators: ['anonymous'] },
     raft: idleTicks,
+    ...(isOpen ? { insecure: true, dns: { networks: ownNetworks(), forward: true } } : {}),
   };
+}
+
+function addressOf(host: string, port: number): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Replaces the listening address, which may be a wildcard, with a host that can be connected to. */
+function reachedAt(host: string, info: ReadyInfo): ReadyInfo {
+  const at = (address: string): string => addressOf(host, portOf(address));
+  const { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress } = info;
+  return {
+    clientAddress: at(clientAddress),
+    httpAddress: at(httpAddress),
+    webAddress: webAddress && at(webAddress),
+    furtherWebAddress: furtherWebAddress && at(furtherWebAddress),
+    dnsAddress: dnsAddress && at(dnsAddress),
+  };
+}
+
+function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1));
+}
+
+/** Whether commands without --server reach this member. The default also lists the ports of a local cluster. */
+function isDefaultTarget({ login, servers: [first = ''] }: CliContext, network: DevNetwork, port: number): boolean {
+  return login?.tls === undefined && portOf(first) === port && isOwnHost(hostOf(first), network);
+}
+
+function printWarnings(context: CliContext, network: DevNetwork, port: number): void {
+  const { login, output, servers, serversGiven } = context;
+  if (network.isOpen) {
+    output.message(
+      `warning: everyone who can reach ${addressOf(network.advertised, port)} is an administrator, without TLS: ` +
+        'they can read every secret, and redirect every call. Keep these ports inside a network that you trust; ' +
+        '`rollcall init` sets up a cluster with TLS and permissions',
+    );
+  }
+  if (!serversGiven || isDefaultTarget(context, network, port)) return;
+  const target = login === undefined ? servers.join(',') : `the context ${login.name} at ${servers.join(',')}`;
+  output.message(`warning: commands go to ${target}, not to this member. In the terminals that should use it, run:`);
+  output.message(`  export ROLLCALL_SERVER=${addressOf(network.local, port)}`);
 }
 
 function printReady(
   { io, output }: CliContext,
   { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
-  { directory, isDemo, temporary }: { directory: string; temporary: boolean; isDemo: boolean },
+  { directory, isDemo, server, temporary }: { directory: string; temporary: boolean; isDemo: boolean; server: string },
 ): void {
   if (output.format === 'json') {
     const web = { web: webAddress ?? null, consul: furtherWebAddress ?? null, dns: dnsAddress ?? null };
@@ -129,7 +186,6 @@ function printReady(
     void output.json('rollcall.dev.v1', { ...addresses, directory, temporary });
     return;
   }
-  const server = clientAddress === `${loopback}:${devPort}` ? '' : ` --server ${clientAddress}`;
   const hints = [
     'Try, in another terminal:',
     `  ${io.programName} watch${server}`,
@@ -158,7 +214,7 @@ function printReady(
   io.stdout.write(`${lines.join('\n')}\n`);
 }
 
-/** Only the directory and the collector come from the user, so only these can be wrong. */
+/** Only the directory, the collector and the advertised host come from the user, so only these can be wrong. */
 function configOf(make: () => MemberConfig): MemberConfig {
   try {
     return make();
@@ -167,6 +223,10 @@ function configOf(make: () => MemberConfig): MemberConfig {
     const { field, text = '' } = error.problems[0] ?? {};
     if (field === 'tracing.endpoint') {
       throw new CliError(exitCodes.usage, `--otlp ${text}`, 'or leave out --otlp', { field: 'otlp' });
+    }
+    if (field?.startsWith('initialMembers') || field?.startsWith('listen.webNames')) {
+      const next = 'write a host name or IP address without a port, such as rollcall';
+      throw new CliError(exitCodes.usage, '--advertise is no host that others can reach', next, { field: 'advertise' });
     }
     throw new CliError(exitCodes.usage, `--data ${text}`, 'name a directory, or leave out --data', { field: 'data' });
   }
@@ -180,95 +240,9 @@ function parsePort(text: string): number {
   return port;
 }
 
-interface DevFlags {
+interface DevFlags extends NetworkFlags {
   readonly data?: string;
   readonly demo?: true;
   readonly otlp?: string;
   readonly port: number;
-}
-
-interface Ports {
-  /** For clients, peers, HTTP and `listen.web`; undefined: that port is in use; 0: any free port. */
-  readonly row: readonly [number, number, number, number | undefined];
-  /** Undefined if the port is in use, or another member may need it. */
-  readonly consul: number | undefined;
-  /** Undefined if the port is in use. 0: any free port. */
-  readonly dns: number | undefined;
-  /** Frees the ports that this process holds for the member. */
-  readonly release: () => Promise<void>;
-}
-
-/**
- * The member must know its client and peer ports before it listens. They stay bound until then, so that the OS cannot
- * give them to another process.
- */
-async function anyPorts(): Promise<Ports> {
-  const [client, peer] = await Promise.all([probe(0), probe(0)]);
-  const release = async (): Promise<void> => void (await Promise.all([client?.release(), peer?.release()]));
-  if (client !== undefined && peer !== undefined) {
-    return { row: [client.port, peer.port, 0, 0], consul: undefined, dns: 0, release };
-  }
-  await release();
-  throw new CliError(exitCodes.other, `${loopback}: no port is free`, 'name one with --port', {
-    reason: 'PORT_IN_USE',
-  });
-}
-
-/** Checks the ports first: a member that cannot listen reports it late and less clearly. */
-async function portsFrom(first: number, { output }: CliContext): Promise<Ports> {
-  const wanted = [first, first + 1, first + 2];
-  const wantedWeb = first === devPortMax ? 0 : first + 3;
-  // A user who picks custom ports may be running several members, or Consul itself.
-  const wantedConsul = first === devPort ? [consulPort] : [];
-  const probes = await Promise.all([...wanted, wantedWeb, ...wantedConsul].map(probe));
-  for (const each of probes) await each?.release();
-  const [client, peer, http, web, consul] = probes;
-  if (client !== undefined && peer !== undefined && http !== undefined) {
-    // A busy web port is not fatal, because earlier versions did not need it.
-    if (web === undefined) output.message(`port ${wantedWeb} is in use: there is no web UI`);
-    if (wantedConsul.length > 0 && consul === undefined) {
-      output.message(`port ${consulPort} is in use: Consul's clients need the address of this member`);
-    }
-    return {
-      row: [client.port, peer.port, http.port, web?.port],
-      consul: consul?.port,
-      dns: await takenDnsPort(first, output),
-      release: () => Promise.resolve(),
-    };
-  }
-  const busy = wanted.filter((_, i) => probes[i] === undefined);
-  const what = busy.length === 1 ? `port ${busy[0]} is` : `ports ${busy.join(', ')} are`;
-  const hint = 'stop the program that listens there (another `rollcall dev`?), or use free ports: --port 0';
-  throw new CliError(exitCodes.other, `${loopback}: ${what} in use`, hint, { reason: 'PORT_IN_USE' });
-}
-
-async function takenDnsPort(first: number, output: CliContext['output']): Promise<number | undefined> {
-  if (first !== devPort) return 0;
-  const udp = createSocket('udp4');
-  const isBound = await once(udp.bind(dnsPort, loopback), 'listening').then(
-    () => true,
-    () => false,
-  );
-  await once(udp.close(), 'close');
-  const tcp = await probe(dnsPort);
-  await tcp?.release();
-  if (isBound && tcp !== undefined) return dnsPort;
-  output.message(`port ${dnsPort} is in use: there is no DNS`);
-  return undefined;
-}
-
-interface Probe {
-  readonly port: number;
-  readonly release: () => Promise<void>;
-}
-
-function probe(port: number): Promise<Probe | undefined> {
-  return new Promise((resolveProbe) => {
-    const server = createServer((socket) => socket.destroy());
-    server.once('error', () => resolveProbe(undefined));
-    server.listen({ host: loopback, port }, () => {
-      const release = (): Promise<void> => new Promise((released) => server.close(() => released()));
-      resolveProbe({ port: (server.address() as AddressInfo).port, release });
-    });
-  });
 }

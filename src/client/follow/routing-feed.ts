@@ -73,6 +73,7 @@ export class RoutingFeed implements Follower {
   /** The latest watch whose instances have arrived. */
   #loaded: WatchRouting | undefined;
   readonly #timers: Timer[] = [];
+  #hasHadTargets = false;
 
   constructor(service: string, options: ResolverOptions, parts: FeedParts, listener: FeedListener) {
     this.#service = service;
@@ -124,7 +125,8 @@ export class RoutingFeed implements Follower {
    * has no stronger rule.
    */
   save(answer: RoutingAnswer): void {
-    if (this.#last?.isCached !== false) return;
+    this.#hasHadTargets ||= answer.targets.length > 0;
+    if (this.#last?.isCached !== false || (this.#options.mayNotExist && !this.#hasHadTargets)) return;
     const held = this.#held;
     const isBehind = this.#last.revision < latestRevision(this.#last, held);
     if (isBehind && strengthOf(held) <= strengthOf(this.#cache?.read({ isQuiet: true })?.value)) return;

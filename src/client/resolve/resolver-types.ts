@@ -30,6 +30,11 @@ export interface ResolverOptions
    */
   readonly isTemporary?: boolean | undefined;
   /**
+   * A caller has chosen the name, so no cache file is written before the service has had a target.
+   * @internal
+   */
+  readonly mayNotExist?: boolean | undefined;
+  /**
    * Applies without a `policy`, and unlike one still passes over a slow instance.
    * @internal
    */

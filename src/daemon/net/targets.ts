@@ -99,6 +99,16 @@ export function isWithin(address: string, networks: readonly Network[]): boolean
   return words !== undefined && networks.some((network) => covers(network, words));
 }
 
+const privateNetworks = ['127.0.0.0/8', '10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '::1', 'fc00::/7'].map(
+  (text) => must(parseNetwork(text), text),
+);
+
+/** Whether the address is loopback, or in a range that the internet does not route (RFC 1918 and 4193). */
+export function isPrivate(address: string): boolean {
+  // NAT64 and 6to4 addresses are public, whatever they embed.
+  return !/^(?:64:ff9b|2002):/i.test(address) && isWithin(address, privateNetworks);
+}
+
 /** A 32-bit mask with this many leading ones. */
 function maskOf(ones: number): number {
   if (ones <= 0) return 0;

@@ -7,12 +7,15 @@ import type { QuerySource, DnsResult, DnsResponder } from './responder.ts';
 import { NetworkLimits } from './network-limits.ts';
 import { readQuery, type ResponseCode } from './query.ts';
 import { UdpListener } from './udp-listener.ts';
+import type { UpstreamForwarder } from './upstream-forwarder.ts';
 
 /** The response code of a query, or why it was not served: an unlisted network, or the rate limit. */
 export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
 
 export interface DnsServerOptions {
   readonly responder: Pick<DnsResponder, 'answer' | 'failure' | 'rejection'>;
+  /** Default: names of other domains get REFUSED. */
+  readonly forwarder?: UpstreamForwarder | undefined;
   readonly clock: Clock;
   readonly networks: readonly Network[];
   /** Rate limit per network, counted separately for UDP and TCP. */
@@ -126,7 +129,7 @@ export class DnsServer {
 
   /** Returns false if the bytes are not a query, or come from an unlisted network. */
   #answer(bytes: Buffer, source: QuerySource, send: (answer: Buffer) => void): boolean {
-    const { responder, clock, onError, onQuery } = this.#options;
+    const { responder, clock, forwarder, onError, onQuery } = this.#options;
     const allowance = this.#limits[source.isTcp ? 'tcp' : 'udp'].of(source.address);
     if (allowance === undefined) onQuery('unlisted', source.address);
     const query = allowance && readQuery(bytes);
@@ -145,12 +148,17 @@ export class DnsServer {
       onError(error);
       end(responder.failure(query));
     };
+    const endOrForward = (result: DnsResult): void => {
+      if (!result.isForeign || !forwarder?.accepts(query, source)) return end(result);
+      const forwarded = forwarder.forward(query, source);
+      forwarded.then((response) => end(response ?? responder.failure(query)), fail).catch(onError);
+    };
     const startMs = clock.monotonicMs();
     try {
       const answer = responder.answer(query, source);
       allowance.spend(clock.monotonicMs() - startMs);
-      if (answer instanceof Promise) answer.then(end, fail).catch(onError);
-      else end(answer);
+      if (answer instanceof Promise) answer.then(endOrForward, fail).catch(onError);
+      else endOrForward(answer);
     } catch (error) {
       allowance.spend(clock.monotonicMs() - startMs);
       fail(error);

@@ -24,6 +24,13 @@ export const responseCodes = {
 } as const;
 export type ResponseCode = keyof typeof responseCodes;
 
+const codeNames = Object.keys(responseCodes) as readonly ResponseCode[];
+
+/** The code in a response's header. An unknown one counts as SERVFAIL. */
+export function codeOf(response: Buffer): ResponseCode {
+  return codeNames.find((name) => responseCodes[name] === (response.readUInt8(3) & 0xf)) ?? 'SERVFAIL';
+}
+
 export interface Query {
   /** Header and question as received. The response echoes them, since resolvers also compare the name's case. */
   readonly head: Buffer;

@@ -36,6 +36,8 @@ export interface DnsResponderOptions {
 export interface DnsResult {
   /** The query got REFUSED only because another member has a newer state. */
   readonly isSuperseded?: boolean;
+  /** The query got REFUSED because the name belongs to another name server. */
+  readonly isForeign?: boolean;
   readonly code: ResponseCode;
   readonly bytes: Buffer;
 }
@@ -104,7 +106,8 @@ export class DnsResponder {
     const domainLabels = reversed === undefined ? hosts.domains.suffixLength(labels) : labels.length;
     const bytesMax = source.isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainUdpBytes, ednsBytes));
     const response = new DnsResponse(query, { bytesMax, domainLabels, ttlSeconds });
-    if (problem !== undefined || domainLabels === 0) return finished(response, problem ?? 'REFUSED');
+    if (problem !== undefined) return finished(response, problem);
+    if (domainLabels === 0) return foreign(response);
     const attempt = { query, source, response, deadlineMs };
     try {
       const later = this.#retryInTime(attempt, trust.refresh());
@@ -236,7 +239,7 @@ export class DnsResponder {
       if (validName.test(name)) response.addPointer(name);
     }
     // Members do not own the reverse zones, so they cannot say that an address has no name.
-    return finished(response, response.answers === 0 ? 'REFUSED' : 'NOERROR');
+    return response.answers === 0 ? foreign(response) : finished(response, 'NOERROR');
   }
 
   /** @param add Writes the records. Default: A or AAAA records. */
@@ -271,6 +274,10 @@ export class DnsResponder {
 
 function finished(response: DnsResponse, code: ResponseCode, isTruncated = false): DnsResult {
   return { code, bytes: response.finish(code, isTruncated) };
+}
+
+function foreign(response: DnsResponse): DnsResult {
+  return { isForeign: true, ...finished(response, 'REFUSED') };
 }
 
 function acceptsAddress({ type }: Query, bytes: number): boolean {

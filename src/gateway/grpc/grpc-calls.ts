@@ -93,6 +93,11 @@ export class GrpcCalls {
     this.#instances = instances;
   }
 
+  /** Closes the connections once their calls finish. */
+  leave(): void {
+    this.#connections.keep([]);
+  }
+
   close(): void {
     this.#connections.close();
   }

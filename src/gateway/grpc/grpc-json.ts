@@ -15,17 +15,19 @@ import { ServiceTypes } from './service-types.ts';
 /** Transcodes JSON requests to gRPC, with message types obtained from the services. */
 export class GrpcJson {
   readonly #clock: Clock;
-  readonly #services: ReadonlyMap<string, JsonService>;
+  readonly #open: ReadonlyMap<string, { readonly grpc: GrpcCalls }>;
+  readonly #typesOf: (service: string) => FileRegistry | undefined;
+  readonly #services = new WeakMap<GrpcCalls, JsonService>();
 
-  /**
-   * @param calls By service name.
-   * @param types The types of services that need no server reflection.
-   */
-  constructor(calls: ReadonlyMap<string, GrpcCalls>, clock: Clock, types: ReadonlyMap<string, FileRegistry>) {
+  /** @param typesOf The types of a service that needs no server reflection. */
+  constructor(
+    services: ReadonlyMap<string, { readonly grpc: GrpcCalls }>,
+    clock: Clock,
+    typesOf: (service: string) => FileRegistry | undefined,
+  ) {
     this.#clock = clock;
-    this.#services = new Map(
-      [...calls].map(([name, each]) => [name, { calls: each, types: new ServiceTypes(each, clock, types.get(name)) }]),
-    );
+    this.#open = services;
+    this.#typesOf = typesOf;
   }
 
   /**
@@ -36,12 +38,12 @@ export class GrpcJson {
   async forward(call: HttpCall, respond: (json: Buffer) => void): Promise<void> {
     const { name, timeoutMs } = call.service;
     const path = pathIn(call);
+    const service = this.#serviceOf(name);
     const body = await readBody(call.request, this.#clock);
     const end = new AbortController();
     call.response.once('close', () => end.abort());
     const late = new Problem(504, `no response from ${name} within ${timeoutMs} ms`);
     const timer = this.#clock.setTimer(timeoutMs, () => end.abort(late));
-    const service = must(this.#services.get(name), name);
     try {
       const json = new JsonCall(call, service, end.signal);
       const { body: messages, type } = await json.send(await json.prepare(path, body));
@@ -64,14 +66,24 @@ export class GrpcJson {
    */
   toEach(call: JsonRequest): Prepare {
     const path = pathIn(call, 'with path=');
-    const service = must(this.#services.get(call.service.name), call.service.name);
+    const service = this.#serviceOf(call.service.name);
     return async (body, signal) => {
       const json = new JsonCall(call, service, signal);
       const message = await json.prepare(path, body);
       return (endpoint) => json.send(message, endpoint);
     };
   }
+
+  #serviceOf(name: string): JsonService {
+    const calls = must(this.#open.get(name), name).grpc;
+    const known = this.#services.get(calls);
+    if (known !== undefined) return known;
+    const service = { calls, types: new ServiceTypes(calls, this.#clock, this.#typesOf(name)) };
+    this.#services.set(calls, service);
+    return service;
+  }
 }
+
 /** @throws Problem */
 function pathIn({ path, request, service: { name } }: JsonRequest, before = `to /${name}`): MethodPath {
   const next = `${name} speaks gRPC: send JSON by POST ${before}/package.Service/Method`;

@@ -31,7 +31,7 @@ const own = [
 export interface GrpcProxyOptions {
   /** Looks up callers and services. */
   readonly server: GatewayServer;
-  readonly calls: ReadonlyMap<string, GrpcCalls>;
+  readonly services: ReadonlyMap<string, { readonly grpc: GrpcCalls }>;
   readonly pseudonym: string;
   readonly trustedProxies: readonly Network[];
 }
@@ -52,7 +52,7 @@ export class GrpcProxy {
     void closed.then(() => left.abort());
     let response: GrpcResponse | undefined;
     try {
-      const calls = this.#admit(headers, report);
+      const calls = await this.#admit(headers, report);
       const call = {
         headers: { ...this.#headersFor(headers, raw, caller), ...report.span?.headers() },
         span: report.span,
@@ -72,16 +72,16 @@ export class GrpcProxy {
     report.end(problem?.status ?? httpStatuses[code], code);
   }
 
-  /** @throws Problem */
-  #admit(headers: IncomingHttpHeaders, report: CallRecord): GrpcCalls {
-    const { calls, server } = this.#options;
+  /** Rejects with Problem or ClientError. */
+  async #admit(headers: IncomingHttpHeaders, report: CallRecord): Promise<GrpcCalls> {
+    const { server, services } = this.#options;
     report.admit(server.callerOf({ headers }));
     const { ':authority': authority = '' } = headers;
     const named = headers[fromGatewayHeader] ?? headers[serviceKey];
     // Some clients add a port to any authority.
     const name = typeof named === 'string' ? named : authority.replace(/:\d+$/, '');
-    server.serviceOf(name, report);
-    const found = calls.get(name);
+    await server.serviceOf(name, report);
+    const found = services.get(name)?.grpc;
     if (found === undefined) throw new Error(`${name} is served, but not over gRPC`);
     return found;
   }

@@ -23,7 +23,7 @@ import { type PlainRoute, type ServiceTarget, targetOf } from '../target.ts';
 import { UnreadResponses } from '../http/unread-responses.ts';
 import { forwardUpgrade } from '../http/upgrade-forwarder.ts';
 
-/** A configured service. */
+/** A service that callers may reach. */
 export interface ServedService extends CalledService {
   readonly gate: RateLimit;
   /** The `Host` header sent to its instances; '': their address. */
@@ -36,12 +36,9 @@ export interface PlainCall {
   readonly query: URLSearchParams;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /**
-   * Associates the request with a service.
-   *
-   * @throws Problem if the service is not configured or its rate limit is exceeded
-   */
-  readonly enter: (service: string) => void;
+  readonly caller: Caller;
+  /** Associates the request with a service. Rejects with Problem if it is not served, or above its rate limit. */
+  readonly enter: (service: string) => Promise<void>;
   readonly describeFailure: CallRecord['describeFailure'];
   /** Returns the data for a service's forwarding headers. */
   readonly forwarded: (service: string) => Forwarded & Pick<HttpCall, 'isServed'>;
@@ -61,7 +58,11 @@ export interface PlainForward {
 }
 
 export interface GatewayServerOptions extends CallRecordOptions {
-  readonly services: ReadonlyMap<string, ServedService>;
+  readonly services: {
+    readonly open: ReadonlyMap<string, ServedService>;
+    isListed(name: string): boolean;
+    find(name: string): Promise<ServedService> | ServedService | undefined;
+  };
   readonly callers: KnownCallers;
   /** Handles the gateway's built-in routes. Rejects with Problem or ClientError. */
   readonly respondPlain: (call: PlainCall) => Promise<PlainResponse | PlainForward>;
@@ -138,11 +139,12 @@ export class GatewayServer {
     try {
       if (handleCors(request, response, allowedOrigins)) return report.end(response.statusCode);
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
-      report.admit(this.callerOf(request));
+      const caller = this.callerOf(request);
+      report.admit(caller);
       if ('route' in target) {
-        await this.#respondPlain({ ...target, request, response }, report);
+        await this.#respondPlain({ ...target, request, response, caller }, report);
       } else {
-        const service = this.serviceOf(target.service, report);
+        const service = await this.serviceOf(target.service, report);
         await this.#forward({ ...this.#forwarded(target), service, request, response, span: report.span });
       }
     } catch (error) {
@@ -161,7 +163,7 @@ export class GatewayServer {
     const { request, response } = call;
     // The /service prefix also works for a service named like a built-in route.
     const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
-    const enter = (service: string): void => void this.serviceOf(service, report);
+    const enter = async (service: string): Promise<void> => void (await this.serviceOf(service, report));
     const describeFailure = (id: string, error: Error): string => report.describeFailure(id, error);
     const reply = await this.#options.respondPlain({ ...call, describeFailure, enter, forwarded });
     if ('json' in reply) {
@@ -169,11 +171,13 @@ export class GatewayServer {
       return;
     }
     const { path, resolver } = reply;
-    const service = { ...must(this.#options.services.get(reply.service), reply.service), resolver };
+    const service = { ...must(this.#options.services.open.get(reply.service), reply.service), resolver };
     await this.#forward({ ...forwarded(reply.service), path, service, request, response, span: report.span });
   }
 
   #forward(call: HttpCall): Promise<void> {
+    // The caller has left while its service was looked up.
+    if (call.response.destroyed) return Promise.resolve();
     if (!isGrpcOnly(call.service.resolver)) return this.#forwarder.forward(call);
     return this.#options.forwardJson(call, (body) => this.#send(call.response, 200, body));
   }
@@ -196,7 +200,8 @@ export class GatewayServer {
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
       report.admit(this.callerOf(request), true);
       if ('route' in target) throw new Problem(400, `/${target.route} does not support upgrades; use /SERVICE/path`);
-      const service = this.serviceOf(target.service, report);
+      const service = await this.serviceOf(target.service, report);
+      if (socket.destroyed) return report.end(httpStatuses.CANCELLED);
       const { clock } = this.#options;
       report.end(await forwardUpgrade({ ...this.#forwarded(target), service, request, socket, head, clock }));
     } catch (error) {
@@ -227,9 +232,9 @@ export class GatewayServer {
     return caller;
   }
 
-  /** @throws Problem */
-  serviceOf(name: string, report: CallRecord): ServedService {
-    const service = this.#options.services.get(name);
+  /** Rejects with Problem or ClientError. */
+  async serviceOf(name: string, report: CallRecord): Promise<ServedService> {
+    const service = await this.#options.services.find(name);
     if (service === undefined) {
       if (['healthz', 'livez', 'metrics'].includes(name)) {
         throw new Problem(404, `the gateway answers /${name} at the address \`metrics\` of its configuration`);
@@ -243,7 +248,7 @@ export class GatewayServer {
 
   #forwarded({ path, prefix, service }: ServiceTarget): Forwarded & Pick<HttpCall, 'isServed' | 'path'> {
     const { isSecure, pseudonym, services, trustedProxies } = this.#options;
-    const { host = '', serverName } = services.get(service) ?? {};
+    const { host = '', serverName } = services.open.get(service) ?? {};
     return {
       path,
       prefix,
@@ -252,7 +257,8 @@ export class GatewayServer {
       host,
       serverName,
       trustedProxies,
-      isServed: (name) => services.has(name),
+      // Not every open service, or a redirect would depend on what others have called.
+      isServed: (name) => name === service || services.isListed(name),
     };
   }
 

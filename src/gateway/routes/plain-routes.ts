@@ -5,7 +5,7 @@ import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import type { Instance, ResolvedEndpoint } from '../../client/types.ts';
 import { aggregate } from './aggregate.ts';
 import { embeddedBody } from '../http/response-body.ts';
-import type { GatewayConfig } from '../config.ts';
+import { anyService, type GatewayConfig, settingsOf } from '../config.ts';
 import { Dispatcher, type DispatchResult } from '../dispatcher.ts';
 import { FormFields } from './form-fields.ts';
 import { type PlainResponse, type PlainCall, type PlainForward, isGrpcOnly } from '../listener/gateway-server.ts';
@@ -13,13 +13,13 @@ import type { GrpcJson } from '../grpc/grpc-json.ts';
 import { overHttp } from '../http/instance-response.ts';
 import { Problem } from '../problem.ts';
 import { Registration } from './registration-routes.ts';
+import type { ServedServices } from '../served-services.ts';
 import { conditionNames, Selection } from '../selection.ts';
 
 export interface PlainRoutesOptions {
   readonly client: RollcallClient;
   readonly config: GatewayConfig;
-  /** The resolver of each configured service, by name. */
-  readonly resolvers: ReadonlyMap<string, ServiceResolver>;
+  readonly services: ServedServices;
   readonly grpcJson: () => Promise<GrpcJson>;
   readonly clock: Clock;
 }
@@ -32,10 +32,10 @@ export class PlainRoutes {
   readonly #dispatcher: Dispatcher;
 
   constructor(options: PlainRoutesOptions) {
-    const { client, clock, config, resolvers } = options;
+    const { client, clock, config, services } = options;
     this.#options = options;
-    this.#registration = new Registration(client, (name) => config.services[name]?.namespace ?? '', clock);
-    this.#selection = new Selection(client, config, resolvers, clock);
+    this.#registration = new Registration(client, (name) => settingsOf(config, name)?.namespace ?? '', clock);
+    this.#selection = new Selection(client, config, services.open, clock);
     this.#dispatcher = new Dispatcher(clock);
   }
 
@@ -43,7 +43,7 @@ export class PlainRoutes {
   async respond(call: PlainCall): Promise<PlainResponse | PlainForward> {
     switch (call.route) {
       case 'register':
-        return this.#registration.respond(call, this.#options.resolvers);
+        return this.#register(call);
       case 'query':
         return this.#query(call);
       case 'invoke':
@@ -59,6 +59,22 @@ export class PlainRoutes {
         return { status: 200, json: aggregate(await this.#dispatch(call, fields), key) };
       }
     }
+  }
+
+  #register(call: PlainCall): Promise<PlainResponse> {
+    const { config, services } = this.#options;
+    const servesAll = anyService in config.services;
+    // Anybody could otherwise register any address, and call it through the gateway.
+    if (servesAll && !call.caller.hasToken) {
+      const next = 'register with `rollcall register`, or name a caller under `callers` in its configuration';
+      throw new Problem(403, `a gateway for all services accepts /register only with a token; ${next}`);
+    }
+    return this.#registration.respond(call, async (name) => {
+      // A service that has no instance yet cannot be looked up.
+      if (servesAll && !services.open.has(name)) return undefined;
+      await call.enter(name);
+      return services.open.get(name)?.resolver;
+    });
   }
 
   async #query(call: PlainCall): Promise<PlainResponse> {
@@ -114,7 +130,7 @@ export class PlainRoutes {
     const resolver = withCallable(await this.#select(call, fields), fields);
     const { clock, config, grpcJson } = this.#options;
     const { service: name } = resolver;
-    const { timeoutMs = 0 } = config.services[name] ?? {};
+    const { timeoutMs = 0 } = settingsOf(config, name) ?? {};
     const { describeFailure, request, response } = call;
     const shared = { ...call.forwarded(name), request, path };
     const prepare = isGrpcOnly(resolver)
@@ -127,7 +143,7 @@ export class PlainRoutes {
   /** The instances of the service that meet the conditions of the caller. */
   async #select(call: PlainCall, fields: FormFields): Promise<ServiceResolver> {
     const name = fields.required('name', 'name the service');
-    call.enter(name);
+    await call.enter(name);
     return this.#selection.of(name, fields);
   }
 }

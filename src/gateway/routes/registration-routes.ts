@@ -39,8 +39,15 @@ export class Registration {
     this.#clock = clock;
   }
 
-  /** Rejects with Problem or ClientError. */
-  async respond(call: PlainCall, resolvers: ReadonlyMap<string, ServiceResolver>): Promise<PlainResponse> {
+  /**
+   * Rejects with Problem or ClientError.
+   *
+   * @param enter Admits the request, and returns the service's resolver if the gateway follows it.
+   */
+  async respond(
+    call: PlainCall,
+    enter: (service: string) => Promise<ServiceResolver | undefined>,
+  ): Promise<PlainResponse> {
     const { method } = call.request;
     if (method !== 'POST' && method !== 'DELETE') {
       const next = 'POST to /register to register an instance, DELETE to remove it';
@@ -49,11 +56,10 @@ export class Registration {
     const given = [...call.query, ...entriesOf(await readBody(call.request, this.#clock))];
     const fields = new FormFields(given, method === 'POST' ? names : keyNames);
     const service = fields.required('name', 'name the service');
-    call.enter(service);
+    const resolver = await enter(service);
     const act =
       method === 'DELETE' ? this.#remove(service, fields, call.request) : this.#register(service, fields, call.request);
     const { revision, ...response } = await act;
-    const resolver = resolvers.get(service);
     if (revision !== undefined && resolver !== undefined) await this.#noticed(resolver, revision);
     return response;
   }

@@ -4,9 +4,11 @@ import type { ServedService } from '../listener/gateway-server.ts';
 
 const buckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
-/** A gateway's metrics. Service labels come from the configuration, never from callers. */
+/** A gateway's metrics. Service labels name only services that it follows, so callers cannot add any. */
 export class GatewayMetrics {
   readonly contentType: string;
+  readonly #services: ReadonlyMap<string, ServedService>;
+  readonly #statuses = new Set<number>();
   readonly #registry = new Registry();
   readonly #calls = new Counter({
     name: 'rollcall_gateway_calls_total',
@@ -29,6 +31,7 @@ export class GatewayMetrics {
   });
 
   constructor(services: ReadonlyMap<string, ServedService>) {
+    this.#services = services;
     this.contentType = this.#registry.contentType;
     this.#gauge(services, 'rollcall_gateway_instances', 'Instances that this gateway may call.', ({ resolver }) => {
       return resolver.endpoints.length;
@@ -37,9 +40,17 @@ export class GatewayMetrics {
     this.#gauge(services, 'rollcall_gateway_avoided_instances', avoided, ({ resolver }) => resolver.avoided);
   }
 
-  ended({ durationMs, service, status }: CallReport): void {
+  ended({ durationMs, service: name, status }: CallReport): void {
+    const service = this.#services.has(name) ? name : '';
+    this.#statuses.add(status);
     this.#calls.inc({ service, status });
     if (service !== '') this.#seconds.observe({ service }, durationMs / 1_000);
+  }
+
+  /** Removes the series of a service that the gateway no longer follows. */
+  forget(service: string): void {
+    for (const status of this.#statuses) this.#calls.remove({ service, status });
+    this.#seconds.remove({ service });
   }
 
   text(): Promise<string> {
@@ -58,6 +69,7 @@ export class GatewayMetrics {
       labelNames: ['service'],
       registers: [this.#registry],
       collect: () => {
+        gauge.reset();
         for (const service of services.values()) gauge.set({ service: service.name }, valueOf(service));
       },
     });

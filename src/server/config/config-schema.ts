@@ -132,6 +132,7 @@ export const configSchema = z.strictObject({
         max: nameServersMax,
         tooMany: `has more than ${nameServersMax} name servers; remove some`,
       }).default([]),
+      forward: flag().default(false),
       networks: networks().default(['127.0.0.0/8', '::1'].flatMap((text) => parseNetwork(text) ?? [])),
       queriesPerSecondMax: wholeNumber(1, 1_000_000, 'queries').default(2_000),
       ttlSeconds: wholeNumber(0, 3_600, 'seconds').default(5),

@@ -6,6 +6,7 @@ import { DnsResponder } from '../../frontends/dns/responder.ts';
 import { DnsServer } from '../../frontends/dns/dns-server.ts';
 import { ResolverCacheTracker } from '../../frontends/dns/resolver-cache-tracker.ts';
 import { StateTrust } from '../../frontends/dns/state-trust.ts';
+import { UpstreamForwarder } from '../../frontends/dns/upstream-forwarder.ts';
 import type { MemberConfig } from '../config/config.ts';
 import type { Member } from '../member.ts';
 import type { MeshTelemetry } from '../telemetry/mesh-telemetry.ts';
@@ -25,11 +26,12 @@ export function memberDns(
 ): MemberDns {
   const given = new ResolverCacheTracker(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
+  const random = new SystemRandom();
   const responder = new DnsResponder({
     ...dns,
     given,
     noteLookup: traffic.noteLookup,
-    random: new SystemRandom(),
+    random,
     replica,
     view,
     clock,
@@ -49,8 +51,9 @@ export function memberDns(
     countRequest('dns', { actor: 'dns', origin: address });
     telemetry.queried(outcome, address);
   };
+  const forwarder = dns.forward ? new UpstreamForwarder({ nameServers: dns.nameServers, clock, random }) : undefined;
   return {
-    server: new DnsServer({ ...dns, responder, clock, onError, onQuery, quotas }),
+    server: new DnsServer({ ...dns, responder, forwarder, clock, onError, onQuery, quotas }),
     resolve: async (bytes, { ednsBytes, ...source }) => {
       const query = readQuery(bytes);
       const result = query && (await responder.answer({ ...query, ednsBytes }, source));

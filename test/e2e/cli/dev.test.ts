@@ -85,6 +85,36 @@ it("`dev` with default ports also listens on Consul's port, unless it is in use"
   expect(taken).toHaveProperty('stderr', expect.stringMatching(/^[^\n]*port 8500 is in use: [^\n]+\n$/));
 });
 
+it('`dev --listen` and a gateway without a file serve another container, also with outside names', (context) => {
+  if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
+  const program = join(root, 'test/e2e/cli/dev/containers.ts');
+  const { stderr, stdout } = runApart('unshare', '-m', process.execPath, '--import', 'tsx', program);
+  expect(JSON.parse(stdout || '{}'), `${stderr}`).toEqual({
+    ready: expect.objectContaining({ server: 'rollcall:7400', web: 'rollcall:7403', dns: 'rollcall:53' }),
+    stderr: expect.stringMatching(/^[^\n]*everyone who can reach rollcall:7400 is an administrator[^\n]+\n$/),
+    members: expect.stringContaining('rollcall:7400'),
+    api: 200,
+    call: 'hello',
+    names: { own: ['10.9.0.2'], outside: ['10.1.1.1'], ofStranger: 'ETIMEOUT' },
+  });
+});
+
+it.each([
+  [['--listen', '0.0.0.0:7400'], 'an IP address without a port'],
+  [['--listen', '192.0.2.1'], 'is no address of this machine'],
+  [['--advertise', 'rollcall'], 'add --listen'],
+])('`dev %s` says what to write', async (flags, next) => {
+  expect(await cli('dev', ...flags)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining(next) });
+});
+
+it('`dev` warns if commands go to another cluster', async () => {
+  const dev = new RollcallProcess(['dev', '--port', '0'], { ROLLCALL_SERVER: '127.0.0.1:1' });
+  await dev.says(/commands go to 127.0.0.1:1, not to this member.*\n {2}export ROLLCALL_SERVER=\S+\n/);
+  await dev.says('Ctrl-C');
+  const [, address] = /ROLLCALL_SERVER=(\S+)/.exec(dev.stderr) ?? [];
+  expect(dev.stdout).toContain(`discover web --server ${address}`);
+});
+
 it('`dev --port 0` reserves its ports until it listens on them', (context) => {
   if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
   const { stderr, stdout } = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/cli/dev/few-ports.ts'));

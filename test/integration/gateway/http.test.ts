@@ -32,8 +32,9 @@ async function gatewayTo(...ports: readonly number[]): Promise<Gateway> {
   const reports: CallReport[] = [];
   const gate = new RateLimit(Infinity, clock);
   const service = { name: 'web', resolver: web, budget: new RetryBudget(), timeoutMs: 5_000, gate, host: '' };
+  const open = new Map([['web', service]]);
   const gateway = new GatewayServer({
-    services: new Map([['web', service]]),
+    services: { open, isListed: (name) => open.has(name), find: (name) => open.get(name) },
     callers: new KnownCallers(new Map([['secret', { name: 'shop', hasToken: true, gate }]]), {
       name: 'anonymous',
       hasToken: false,

@@ -66,12 +66,11 @@ export class TestGateway {
     const service = { name: 'greeter', resolver: this.greeter, budget, timeoutMs };
     const pseudonym = 'gateway-1';
     this.calls = new GrpcCalls(service, system);
-    const calls = new Map([['greeter', this.calls]]);
-    const json = new GrpcJson(calls, system, new Map(options.types === undefined ? [] : [['greeter', options.types]]));
+    const served = { ...service, gate: new RateLimit(callsPerSecond, system), host: options.host ?? '' };
+    const services = new Map([['greeter', { ...served, grpc: this.calls }]]);
+    const json = new GrpcJson(services, system, () => options.types);
     const server = new GatewayServer({
-      services: new Map([
-        ['greeter', { ...service, gate: new RateLimit(callsPerSecond, system), host: options.host ?? '' }],
-      ]),
+      services: { open: services, isListed: (name) => services.has(name), find: (name) => services.get(name) },
       callers: new KnownCallers(
         new Map([['secret', { name: 'shop', hasToken: true, gate }]]),
         anonymous ? { name: '-', hasToken: false, gate } : undefined,
@@ -87,7 +86,7 @@ export class TestGateway {
       onCall: (report) => this.reports.push(report),
       onFault: (error) => this.faults.push(error),
     });
-    const grpc = new GrpcProxy({ server, calls, pseudonym, trustedProxies: options.trustedProxies ?? [] });
+    const grpc = new GrpcProxy({ server, services, pseudonym, trustedProxies: options.trustedProxies ?? [] });
     const http1 = (this.server = server.server);
     const onGrpc = (...call: Parameters<GrpcProxy['respond']>): void => void grpc.respond(...call);
     const http2 = createHttp2Server({ clock: clock ?? system, http1, onGrpc });

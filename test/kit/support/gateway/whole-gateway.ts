@@ -22,6 +22,6 @@ export async function startGateway(server: string, settings: object, clock: Cloc
     onRejected: fail,
   });
   cleanUp(() => gateway.stop(0));
-  const { port } = await gateway.start();
-  return { gateway, port, reports, url: `http://127.0.0.1:${port}` };
+  const { metricsPort, port } = await gateway.start();
+  return { gateway, metricsPort, port, reports, url: `http://127.0.0.1:${port}` };
 }
