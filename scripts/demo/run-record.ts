@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
@@ -47,10 +48,7 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-/**
- * Finds the recorded processes that are still running. Pids are reused, so on Linux the command line in /proc must
- * match too.
- */
+/** Finds the recorded processes that are still running. Pids are reused, so the command line must match too. */
 export function survivors(record: RunRecord): { readonly show: boolean; readonly processes: readonly RunProcess[] } {
   return {
     show: isAlive(record.pid) && isOurs(record.pid),
@@ -59,12 +57,17 @@ export function survivors(record: RunRecord): { readonly show: boolean; readonly
 }
 
 function isOurs(pid: number): boolean {
-  if (!existsSync('/proc/self/cmdline')) return true;
   try {
-    return /launcher\.cjs|scripts\/demo/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+    return /launcher\.cjs|scripts\/demo/.test(commandLineOf(pid));
   } catch {
     return false;
   }
+}
+
+/** macOS has no /proc, and small Linux images have no `ps`. */
+function commandLineOf(pid: number): string {
+  if (existsSync('/proc/self/cmdline')) return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+  return execFileSync('ps', ['-ww', '-o', 'command=', '-p', `${pid}`], { encoding: 'utf8' });
 }
 
 function isRunRecord(value: unknown): value is RunRecord {

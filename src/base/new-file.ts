@@ -2,6 +2,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { link, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { isError } from './is-error.ts';
+import { isWindows } from './system-platform.ts';
 
 /** Large files are synced incrementally: one long fsync at the end would stall those of other programs. */
 const syncBytes = 8 * 1024 * 1024;
@@ -54,6 +55,8 @@ export class NewFile {
     await withPathInErrors(this.#path, this.#handle.sync());
     await this.#handle.close();
     await withPathInErrors(this.#path, replaces ? rename(this.#temporary, this.#path) : this.#linked());
+    // Windows rejects the sync of a directory. After a power loss, the former file may be back there.
+    if (isWindows()) return;
     const directory = await open(dirname(this.#path), 'r');
     try {
       await withPathInErrors(this.#path, directory.sync());

@@ -15,6 +15,7 @@ import { mayNeedSpelling, spelledOut } from './habits/spellings.ts';
 import { Output } from './output/output.ts';
 import { packageVersion } from './package-version.ts';
 import { namingCommands } from './output/names.ts';
+import { checkWindows } from './windows.ts';
 
 const versionFlag = '--version';
 
@@ -147,6 +148,7 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
           'only `rollcall run`, `rollcall watch`, `rollcall lock`, `rollcall identity` and `rollcall notify` start a command';
         throw new CliError(exitCodes.usage, `${action.name()} takes no command after --`, hint);
       }
+      checkWindows(action, command !== undefined);
       if (action.parent === program && servers.has(action.name()) && isOnCommandLine(action, 'context')) {
         const hint = `remove it; \`rollcall ${action.name()} --help\` says how it finds its cluster`;
         throw new CliError(exitCodes.usage, `--context does not apply to ${action.name()}`, hint, { field: 'context' });

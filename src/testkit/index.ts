@@ -1,4 +1,5 @@
 // The entry point of `rollcall/testkit`.
+import { isWindows, wslHint } from '../base/system-platform.ts';
 import { LocalRegistry } from './local-registry.ts';
 import type { TestRegistry } from './types.ts';
 
@@ -9,6 +10,7 @@ export type { ExpireOptions, TestRegistry } from './types.ts';
  * registrations. Its data is in a temporary directory until `stop`.
  */
 export async function startRegistry(): Promise<TestRegistry> {
+  if (isWindows()) throw new Error(`a registry does not run on Windows: ${wslHint}`);
   const registry = new LocalRegistry();
   await registry.start();
   return registry;

@@ -144,11 +144,22 @@ export function storeLogin(
     writePrivately(tokenFile, `${token}\n`);
     const tokenLink = keptLink ?? join(folder, `token-${crypto.randomUUID().slice(0, 8)}`);
     rmSync(tokenLink, { force: true });
-    symlinkSync(relative(dirname(tokenLink), tokenFile), tokenLink);
-    file = { ...settings, tokenFile, tokenLink };
+    file = { ...settings, tokenFile: linkOrMove(tokenFile, tokenLink), tokenLink };
   }
   writeLoginFile(login, file);
   return { ...file, name, folder };
+}
+
+/** Returns where the file is now. Windows allows symbolic links only to administrators and in Developer Mode. */
+function linkOrMove(file: string, link: string): string {
+  try {
+    symlinkSync(relative(dirname(link), file), link);
+    return file;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error;
+    renameSync(file, link);
+    return link;
+  }
 }
 
 export function setNamespace(environment: Environment, login: StoredLogin, namespace: string): void {

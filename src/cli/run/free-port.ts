@@ -16,7 +16,7 @@ export async function freePort(): Promise<number> {
       await once(probe.listen(0), 'listening');
       const { port } = probe.address() as AddressInfo;
       probes.push(probe);
-      if (process.platform !== 'linux' || (await tryClaim(claim, claimPath(`port-${port}`)))) return port;
+      if (await tryClaim(claim, claimPath(`port-${port}`))) return port;
     }
   } finally {
     await Promise.all(probes.map((probe) => once(probe.close(), 'close')));

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isLinux } from '../../base/system-platform.ts';
 
 /** Initial and maximum poll interval while waiting for a group to exit. */
 const lookMsMin = 10;
@@ -52,7 +53,7 @@ export function processesThat(
  * container.
  */
 function membersOf(group: number): number[] | undefined {
-  if (process.platform !== 'linux') return undefined;
+  if (!isLinux()) return undefined;
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .map(Number)

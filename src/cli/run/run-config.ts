@@ -1,4 +1,5 @@
 import { hostname } from 'node:os';
+import { isLinux } from '../../base/system-platform.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
@@ -88,6 +89,10 @@ export class RunConfig {
     // Later outages are not reported: the command keeps its current settings.
     isReported = true;
     if (config.#latest.size === 0) output.message(`rollcall: there is no key that begins with ${plan.prefix}`);
+    if (plan.onChange !== undefined && plan.onChange !== 'restart' && !isLinux()) {
+      const risk = `only Linux shows whether the command handles ${plan.onChange}, which ends it otherwise`;
+      output.message(`rollcall: ${risk}; in a script, start the program with exec`);
+    }
     config.#apply(config.#latest);
     return config;
   }

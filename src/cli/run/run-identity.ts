@@ -1,5 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { readdir, readFile, readlink } from 'node:fs/promises';
+import { isLinux } from '../../base/system-platform.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { pause } from '../../client/connection/backoff.ts';
@@ -109,6 +110,10 @@ export class RunIdentity {
 
   async #start(target: string): Promise<void> {
     for (const { programPort } of this.#relays) this.#releases.push(await claimPort(programPort, target));
+    if (this.#relays.length > 0 && !isLinux()) {
+      const unseen = "another service's relay to the same port, or public ports of the command that have no relay";
+      this.#warn(`only Linux shows ${unseen}; check both with \`lsof -iTCP -sTCP:LISTEN\``);
+    }
     await this.#keeper.start();
     const { files, paths, rule } = this.#keeper;
     if (this.#relays.length === 0) {

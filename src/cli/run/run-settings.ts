@@ -71,14 +71,14 @@ export function variablesOf(settings: Settings, reserved: readonly string[]): Re
  * @throws CliError if a key cannot be a file, or if the directory cannot be written.
  */
 export function writeSettings(directory: string, settings: Settings): void {
-  for (const name of settings.keys()) {
-    if (!isFileName(name)) throw wrongKey(name, 'is not a valid file name');
-    const blocked = directoriesOf(name).find((each) => settings.has(each));
-    if (blocked !== undefined) throw wrongKey(name, `needs a directory, but ${blocked} is a file`);
-  }
+  checkNames([...settings.keys()], (name) => name);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const list = join(directory, listName);
+    if (!existsSync(list)) replaceFile(list, '[]');
+    // As on macOS by default, and in folders that it shares with containers.
+    const ignoresCase = existsSync(join(directory, listName.toUpperCase()));
+    if (ignoresCase) checkNames([...settings.keys()], (name) => name.normalize().toLowerCase());
     const gone = listedIn(list).filter((name) => !settings.has(name));
     // Write the manifest first, so that a crash leaves no untracked files.
     replaceFile(list, JSON.stringify([...new Set([...settings.keys(), ...gone])]));
@@ -91,8 +91,21 @@ export function writeSettings(directory: string, settings: Settings): void {
     }
     replaceFile(list, JSON.stringify([...settings.keys()]));
   } catch (error) {
+    if (error instanceof CliError) throw error;
     const message = `the settings cannot be written: ${(error as Error).message}`;
     throw new CliError(exitCodes.usage, message, 'choose another directory', { field: 'config-files' });
+  }
+}
+
+/** @param fileOf Equal for two names that the file system treats as one. */
+function checkNames(names: readonly string[], fileOf: (name: string) => string): void {
+  const owners = new Map(names.map((name) => [fileOf(name), name]));
+  for (const name of names) {
+    if (!isFileName(fileOf(name))) throw wrongKey(name, 'is not a valid file name');
+    const owner = owners.get(fileOf(name));
+    if (owner !== name) throw wrongKey(name, `and ${owner} would be one file, since the directory ignores case`);
+    const blocked = directoriesOf(fileOf(name)).find((each) => owners.has(each));
+    if (blocked !== undefined) throw wrongKey(name, `needs a directory, but ${owners.get(blocked)} is a file`);
   }
 }
 

@@ -188,6 +188,17 @@ describe('rollcall run --with-config', () => {
     expect(files).toEqual(['.rollcall-files.json', 'db', 'own', 'x', 'x/w']);
   });
 
+  it('rejects keys that differ only in case, if the directory ignores it', () => {
+    const directory = scratch.file('case');
+    const settings = (...names: readonly string[]) => new Map(names.map((name) => [name, Buffer.from(name)]));
+    writeSettings(directory, settings('a', 'A'));
+    // Such a directory finds the manifest under this name too.
+    writeFileSync(`${directory}/.ROLLCALL-FILES.JSON`, '');
+    expect(() => writeSettings(directory, settings('url', 'URL'))).toThrow('the key url and URL would be one file');
+    expect(() => writeSettings(directory, settings('DB', 'db/url'))).toThrow('needs a directory, but DB is a file');
+    expect(['a', 'A', 'url'].map((name) => existsSync(`${directory}/${name}`))).toEqual([true, true, false]);
+  });
+
   it.each([
     [
       'two keys that map to the same variable',

@@ -1,4 +1,4 @@
-import { readFileSync, renameSync } from 'node:fs';
+import fs, { existsSync, readFileSync, renameSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -32,4 +32,23 @@ it.each(['default', 'prod'])('finds the token of %s after its folder has moved',
   renameSync(scratch.file('old/.config'), scratch.file('new'));
   const { tokenFile = '', tokenLink = '' } = readLogin({ XDG_CONFIG_HOME: scratch.file('new') }, name) ?? {};
   expect([tokenFile, tokenLink].map((path) => readFileSync(path, 'utf8'))).toEqual(['secret\n', 'secret\n']);
+});
+
+it('without symbolic links, as on Windows, running programs get new tokens of their cluster only', () => {
+  const environment = { XDG_CONFIG_HOME: new Scratch().path };
+  const symlink = vi.spyOn(fs, 'symlinkSync').mockImplementation(() => {
+    throw Object.assign(new Error('operation not permitted'), { code: 'EPERM' });
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    symlink.mockRestore();
+    syncBuiltinESMExports();
+  });
+  const { tokenLink = '' } = storeLogin(environment, 'default', 'first', { servers: ['127.0.0.1:1'] });
+  storeLogin(environment, 'default', 'second', { servers: ['127.0.0.1:1'] });
+  expect(readFileSync(tokenLink, 'utf8')).toBe('second\n');
+  // A renewal writes to `tokenFile`.
+  expect(readLogin(environment, 'default')).toMatchObject({ tokenFile: tokenLink, tokenLink });
+  storeLogin(environment, 'default', 'other', { servers: ['127.0.0.1:2'] });
+  expect(existsSync(tokenLink)).toBe(false);
 });

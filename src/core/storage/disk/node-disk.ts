@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { isError } from '../../../base/is-error.ts';
 import { assert, assertEqual } from '../../../base/assert.ts';
 import { StorageError } from '../../../domain/errors.ts';
+import { isLinux } from '../../../base/system-platform.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { assertRelativePath } from './disk-path.ts';
@@ -77,8 +78,10 @@ export class NodeDisk implements Disk {
   async open(path: string): Promise<DiskFile> {
     return this.#attempt(path, 'open', async (full) => {
       const handle = await open(full, constants.O_RDWR | (this.#isTemporary ? 0 : constants.O_DSYNC));
+      // On macOS, O_DSYNC leaves the bytes in the drive's cache. libuv's sync flushes that, with F_FULLFSYNC.
+      const needsSync = !this.#isTemporary && !isLinux();
       const { size } = await handle.stat();
-      return new NodeDiskFile(path, full, handle, size);
+      return new NodeDiskFile(path, full, handle, size, needsSync);
     });
   }
 
@@ -143,13 +146,15 @@ class NodeDiskFile implements DiskFile {
   readonly sizeBytes: number;
   readonly #full: string;
   readonly #handle: FileHandle;
+  readonly #needsSync: boolean;
   #writing = false;
 
-  constructor(path: string, full: string, handle: FileHandle, sizeBytes: number) {
+  constructor(path: string, full: string, handle: FileHandle, sizeBytes: number, needsSync: boolean) {
     this.path = path;
     this.sizeBytes = sizeBytes;
     this.#full = full;
     this.#handle = handle;
+    this.#needsSync = needsSync;
   }
 
   async read(offset: number, length: number): Promise<Buffer> {
@@ -163,8 +168,9 @@ class NodeDiskFile implements DiskFile {
     assert(!this.#writing, () => `two writes at a time: ${this.path}`);
     this.#writing = true;
     try {
-      // The file is open with O_DSYNC: the write returns when the bytes are on the medium.
+      // The file is open with O_DSYNC: on Linux, the write returns when the bytes are on the medium.
       await attempt(this.#full, 'write', () => writeOnce(this.#handle, offset, bytes));
+      if (this.#needsSync) await attempt(this.#full, 'sync', () => this.#handle.datasync());
     } finally {
       this.#writing = false;
     }

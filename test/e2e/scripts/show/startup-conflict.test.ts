@@ -67,8 +67,7 @@ describe('startup conflicts', () => {
     expect(lines[1]).toContain(`kill ${pid}`);
   });
 
-  it('ignores recorded pids that have exited or been reused', async (context) => {
-    if (process.platform !== 'linux') context.skip('tells processes apart by /proc, which only Linux has');
+  it('ignores recorded pids that have exited or been reused', async () => {
     const gone = await deadPid();
     // Process 1 lives and is none of ours: the id was used again.
     writeRunRecord(home.recordFile, { pid: gone, processes: [{ name: 'member a', pid: 1 }] });
