@@ -3,6 +3,7 @@
 // To install from a git URL, npm clones it and runs `npm install` in the clone. That inner npm inherits --global, so it
 // installs no build tools. It also replaces the folder that the outer npm is filling with a link to the clone, which is
 // deleted later. This script repairs both.
+/// <reference types="node" />
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';

@@ -24,7 +24,7 @@ function start(platform: string, line: string, ...rest: string[]): RollcallProce
 
 async function must(platform: string, line: string): Promise<string> {
   const command = start(platform, line);
-  expect(await command.exitCode, command.stderr).toBe(0);
+  if ((await command.exitCode) !== 0) throw new Error(`rollcall ${line}: ${command.stderr}`);
   return command.stdout;
 }
 
@@ -95,7 +95,7 @@ describe('as Windows', () => {
 
   it('saves a snapshot, although no directory can be synced', async () => {
     await must('win32', `snapshot save ${scratch.file('saved')}`);
-    await must('win32', `snapshot verify ${scratch.file('saved')}`);
+    expect(await start('win32', `snapshot verify ${scratch.file('saved')}`).exitCode).toBe(0);
   });
 
   it('the library writes its cache', async () => {
