@@ -11,7 +11,8 @@ registries:
     # Required. The type of the registry.
     kind: consul
     # The registry's URL, or host:port for ZooKeeper and Dubbo. Separate several servers by commas, and list all
-    # peers of Eureka. Only Kubernetes needs none: it uses the kubeconfig, or the cluster of this pod. Default: ""
+    # peers of Eureka. Kubernetes needs none: it uses the kubeconfig, or the cluster of this pod. Docker uses
+    # DOCKER_HOST, or its usual socket. Default: ""
     url: http://127.0.0.1:8500
     # The part of the registry: a datacenter of Consul, a namespace of Kubernetes, NAMESPACE/GROUP of Nacos, the path
     # above the services in ZooKeeper, the prefix of the keys in etcd. Empty: the registry's usual one. Default: ""
@@ -28,7 +29,8 @@ registries:
     # Services whose names differ: the name there, and the name in Rollcall, such as `Billing_API: billing`. Default: {}
     rename: {}
 
-    # How long a copy stays if a fault of the source may be the reason why its original is missing. Default: 85s
+    # How long a copy stays if a fault of the source may be the reason why its original is missing. Not for
+    # Docker. Default: 85s
     removalWait: 85s
     # How often Eureka and Nacos are polled. Default: 2s
     pollEvery: 2s
@@ -38,7 +40,7 @@ registries:
 
     # A file with a token for Consul, Kubernetes or Eureka. All files are relative to this one. Default: ""
     tokenFile: ""
-    # The user name, for all kinds but Kubernetes. Default: ""
+    # The user name, for all kinds but Kubernetes and Docker. Default: ""
     user: ""
     # A file with the password of `user`. Default: ""
     passwordFile: ""
@@ -80,3 +82,9 @@ registries:
     # Only for Dubbo's providers, in ZooKeeper or Nacos: the values of `dubbo.tag` to import, or ["*"] for all. Their
     # copies get ordinary calls. Providers with another tag are left out. Default: []
     dubboTags: []
+
+    # Only for Docker: the address at which other hosts reach this one. The sync then registers published ports.
+    # Default: ""
+    hostAddress: ""
+    # Only for Docker: the callers' network. Empty: one that the sync's container shares. Default: ""
+    network: ""

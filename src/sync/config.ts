@@ -1,8 +1,10 @@
+import { isIPv4 } from 'node:net';
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
+import { isLoopback } from '../base/net/loopback.ts';
 import { FileError } from '../base/text/file-text.ts';
 import { problemsOf, readConfigText, readGroup } from '../daemon/config/config-document.ts';
 import {
@@ -15,7 +17,8 @@ import {
   parseHostPort,
 } from '../daemon/config/config-fields.ts';
 import { type Environment, expandPath } from '../daemon/config/data-directory.ts';
-import { type Kind, formats, kinds } from './kinds.ts';
+import { type Kind, formats, kinds, writableKinds } from './kinds.ts';
+import { engineKeys, socketPathIn } from './registries/docker/docker-host.ts';
 
 const example = 'cluster-configs/sync.yaml';
 const namesMax = 10_000;
@@ -76,6 +79,8 @@ const registrySchema = z.strictObject({
     max: namesMax,
     tooMany: `has more than ${namesMax} tags; write ["*"] for all`,
   }).default([]),
+  hostAddress: line('write the address of this host, such as "10.0.0.7"').default(''),
+  network: matching(/^[\w.-]{0,255}$/, 'write the name of a Docker network').default(''),
 });
 
 /** The configuration file of a sync. This is the only place for the defaults of optional keys. */
@@ -121,7 +126,7 @@ export function syncConfigOf(
   const entries = Object.entries(parsed.data?.registries ?? {});
   const problems = parsed.success
     ? entries.flatMap(([name, each]) =>
-        mistakesIn(name, each).map(([key, what]) => ({ path: ['registries', name, ...key], text: what })),
+        mistakesIn(name, each, environment).map(([key, what]) => ({ path: ['registries', name, ...key], text: what })),
       )
     : problemsOf(parsed.error, document, syncSchema);
   if (parsed.success && (entries.length === 0 || entries.length > registriesMax)) {
@@ -138,7 +143,7 @@ export function syncConfigOf(
       .filter((key) => each[key] !== '')
       .map((key) => [key, resolve(folder, expandPath(each[key], environment))] as const);
     const warnings = written[name]?.namespace === undefined ? mergedScopes(each, entries) : [];
-    return { ...each, ...Object.fromEntries(files), name, environment, warnings };
+    return { ...completed({ ...each, ...Object.fromEntries(files) }, environment), name, environment, warnings };
   });
   return { metrics: parsed.data.metrics, registries };
 }
@@ -156,16 +161,27 @@ export function givenRegistry(
   const parsed = registrySchema.safeParse(given);
   const [issue] = parsed.error?.issues ?? [];
   if (!parsed.success) return { key: String(issue?.path[0]), mistake: issue?.message ?? '' };
-  const [[[key = ''], mistake] = [[], undefined]] = mistakesIn(name, parsed.data);
-  return mistake === undefined ? { ...parsed.data, name, environment, warnings: [] } : { key, mistake };
+  const [[[key = ''], mistake] = [[], undefined]] = mistakesIn(name, parsed.data, environment);
+  return mistake === undefined
+    ? { ...completed(parsed.data, environment), name, environment, warnings: [] }
+    : { key, mistake };
 }
 
-const httpKinds: readonly Kind[] = ['consul', 'kubernetes', 'eureka', 'nacos', 'etcd'];
+/** Docker gives the address of a removed container to the next one, so its removals never wait. */
+function completed(registry: CheckedRegistry, environment: Environment): CheckedRegistry {
+  return registry.kind === 'docker' ? { ...registry, ...engineKeys(registry, environment), removalWait: 0 } : registry;
+}
+
+const httpKinds: readonly Kind[] = ['consul', 'kubernetes', 'eureka', 'nacos', 'etcd', 'docker'];
 
 /** The kinds that support a key. All kinds support the other keys. */
 const keyKinds: Readonly<Partial<Record<keyof CheckedRegistry, readonly Kind[]>>> = {
-  scope: kinds.filter((kind) => kind !== 'eureka'),
-  user: kinds.filter((kind) => kind !== 'kubernetes'),
+  scope: writableKinds.filter((kind) => kind !== 'eureka'),
+  export: writableKinds,
+  removalWait: writableKinds,
+  pollEvery: writableKinds,
+  drainDelay: writableKinds,
+  user: writableKinds.filter((kind) => kind !== 'kubernetes'),
   tokenFile: ['consul', 'kubernetes', 'eureka'],
   ca: httpKinds,
   certificate: httpKinds,
@@ -181,6 +197,8 @@ const keyKinds: Readonly<Partial<Record<keyof CheckedRegistry, readonly Kind[]>>
   address: ['eureka'],
   clusters: ['nacos'],
   dubboTags: ['dubbo', 'nacos', 'zookeeper'],
+  hostAddress: ['docker'],
+  network: ['docker'],
 };
 
 function unsupportedKeys(registry: CheckedRegistry): readonly string[] {
@@ -190,12 +208,16 @@ function unsupportedKeys(registry: CheckedRegistry): readonly string[] {
   );
 }
 
-function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: readonly string[], text: string])[] {
-  const { certificate, clusters, key, kind, passwordFile, proxy, rename, scope, user } = registry;
+function mistakesIn(
+  name: string,
+  registry: CheckedRegistry,
+  environment: Environment,
+): (readonly [key: readonly string[], text: string])[] {
+  const { certificate, clusters, hostAddress, key, kind, network, passwordFile, proxy, rename, scope, user } = registry;
   const isPath = kind === 'zookeeper' || kind === 'dubbo';
   const renamed = Object.values(rename);
   const zones = Object.values(clusters);
-  const wrongUrl = urlMistake(registry);
+  const wrongUrl = kind === 'docker' ? engineMistake(completed(registry, environment)) : urlMistake(registry);
   const wrongFormat = formatMistake(registry);
   const checks: readonly (readonly [isWrong: boolean, key: string, text: string])[] = [
     [!registryName.test(name), '', 'is not a registry name; write 1 to 40 of a-z, 0-9 and "-", such as "consul"'],
@@ -216,6 +238,12 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
       'proxy',
       'is not an http or https URL; write one such as "http://proxy:3128", or "none"',
     ],
+    [
+      hostAddress !== '' && !isReachableHost(hostAddress),
+      'hostAddress',
+      'is no address for other hosts; write an IPv4 address or a name, without a port, such as "10.0.0.7"',
+    ],
+    [hostAddress !== '' && network !== '', 'network', 'has no effect with a host address; remove one of the two'],
     ...unsupportedKeys(registry).map((each) => [true, each, `has no effect for ${kind}; remove it`] as const),
   ];
   return checks.filter(([isWrong]) => isWrong).map(([, at, text]) => [at === '' ? [] : [at], text]);
@@ -244,6 +272,21 @@ function urlMistake({ kind, url }: CheckedRegistry): string | undefined {
   return hasSecret
     ? 'has a user, which everybody could read in the status; write `user` and `passwordFile`'
     : undefined;
+}
+
+function engineMistake(registry: CheckedRegistry): string | undefined {
+  const { ca, certificate, proxy, serverName, url } = registry;
+  if (socketPathIn(url) !== undefined) {
+    const isPlain = [ca, certificate, serverName].every((each) => each === '') && ['', 'none'].includes(proxy);
+    return isPlain ? undefined : 'is a socket, which has no TLS and no proxy; remove those keys';
+  }
+  if (serversIn(url).length === 1 && urlMistake(registry) === undefined) return undefined;
+  return 'names no engine that the sync can reach; write one such as "unix:///var/run/docker.sock" or "tcp://10.0.0.7:2376"';
+}
+
+function isReachableHost(host: string): boolean {
+  const isName = /^[a-z\d][a-z\d.-]{0,252}$/i.test(host) && /[a-z]/i.test(host);
+  return (isName || isIPv4(host)) && host !== '0.0.0.0' && !isLoopback(host.toLowerCase());
 }
 
 export function serversIn(url: string): readonly string[] {

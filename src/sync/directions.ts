@@ -1,12 +1,13 @@
 import type { Clock } from '../base/clock.ts';
 import type { RollcallClient } from '../client/client.ts';
 import type { RegistryConfig } from './config.ts';
-import type { Source, Target } from './connector.ts';
+import { type Source, SyncError, type Target } from './connector.ts';
 import type { Kind } from './kinds.ts';
 import type { SyncDirection } from './mirror.ts';
 import { ServiceNames } from './names.ts';
 import { ConsulSource } from './registries/consul/consul-source.ts';
 import { ConsulTarget } from './registries/consul/consul-target.ts';
+import { DockerSource } from './registries/docker/docker-source.ts';
 import { EtcdSource } from './registries/etcd/etcd-source.ts';
 import { EtcdTarget } from './registries/etcd/etcd-target.ts';
 import { eurekaSource } from './registries/eureka/eureka-source.ts';
@@ -29,6 +30,19 @@ const sources: Readonly<Record<Kind, (remote: Remote) => Source>> = {
   zookeeper: (remote) => new ZooKeeperSource(remote),
   dubbo: (remote) => new ZooKeeperSource(remote),
   etcd: (remote) => new EtcdSource(remote),
+  docker: (remote) => new DockerSource(remote),
+};
+
+const rejectExport = (): never => {
+  throw new SyncError('nothing can be exported to Docker');
+};
+
+/** The configuration allows no export to it, so it never has copies. */
+const noTarget: Target = {
+  read: () => Promise.resolve([]),
+  copyOf: rejectExport,
+  write: rejectExport,
+  remove: rejectExport,
 };
 
 const targets: Readonly<Record<Kind, (remote: Remote) => Target>> = {
@@ -39,6 +53,7 @@ const targets: Readonly<Record<Kind, (remote: Remote) => Target>> = {
   zookeeper: (remote) => new ZooKeeperTarget(remote),
   dubbo: (remote) => new ZooKeeperTarget(remote),
   etcd: (remote) => new EtcdTarget(remote),
+  docker: () => noTarget,
 };
 
 export interface SyncDirectionsOptions {

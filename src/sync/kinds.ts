@@ -1,5 +1,6 @@
 /** Registries that a sync can read and write. */
-export const kinds = ['consul', 'kubernetes', 'eureka', 'nacos', 'zookeeper', 'dubbo', 'etcd'] as const;
+export const writableKinds = ['consul', 'kubernetes', 'eureka', 'nacos', 'zookeeper', 'dubbo', 'etcd'] as const;
+export const kinds = [...writableKinds, 'docker'] as const;
 export type Kind = (typeof kinds)[number];
 
 /** Registries whose copies need a running sync, which renews them. */

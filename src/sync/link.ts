@@ -9,6 +9,7 @@ import type { Lock } from '../client/locks/lock-types.ts';
 import type { Logger } from '../daemon/telemetry/logger.ts';
 import type { RegistryConfig } from './config.ts';
 import type { Copy } from './connector.ts';
+import { copyLeaseOf } from './copy-lease.ts';
 import { Mirror, type SyncDirection } from './mirror.ts';
 import { Owner } from './owner.ts';
 import {
@@ -38,14 +39,15 @@ export const linkTimes = {
   lookMs: 1_000,
   /** The status refresh interval, so that it shows the copies' age even after the process dies. */
   statusMs: 60_000,
-  renewMs: 600_000,
-  /** If a source is unreachable for longer, its copies' lease is left to expire. */
-  silentMsMax: 72 * 3_600_000,
   retryMs: 2_000,
 } as const;
 
 /** The maximum number of copies listed per log line. */
 const namedMax = 10;
+
+function holderName(): string {
+  return `${hostname()}, process ${process.pid}`;
+}
 
 /** Ensures that only one process syncs a registry. @param waitMs Default: no limit. */
 export function lockRegistry(
@@ -56,7 +58,7 @@ export function lockRegistry(
 ): Promise<Lock> {
   return client.lock(name, {
     namespace: syncNamespace,
-    reason: `${hostname()}, process ${process.pid}`,
+    reason: holderName(),
     signal,
     waitMs,
   });
@@ -90,11 +92,14 @@ export class Link {
 
   /** Resolves when the signal is aborted. The copies stay. */
   async run(signal: AbortSignal): Promise<void> {
-    const { client, clock, logger } = this.#options;
+    const { client, clock, config, logger } = this.#options;
     logger.info({}, 'waiting for the sync lock of this registry');
+    let mayHavePredecessor = config.kind === 'docker';
     while (!signal.aborted) {
       let lock: Lock | undefined;
       try {
+        if (mayHavePredecessor) await this.#releaseLockOfPredecessor(signal);
+        mayHavePredecessor = false;
         lock = await lockRegistry(client, this.name, signal);
         const ended = linkSignals(signal, lock.lost);
         await this.#work(ended.signal).finally(ended.unlink);
@@ -107,6 +112,18 @@ export class Link {
         await lock?.unlock().catch(() => undefined);
       }
     }
+  }
+
+  /**
+   * A restarted container has the host name and process id of its predecessor, which is therefore dead. Waiting for
+   * that one's lock would keep outdated addresses callable.
+   */
+  async #releaseLockOfPredecessor(signal: AbortSignal): Promise<void> {
+    const { client } = this.#options;
+    const { locks } = await client.listLocks({ namespace: syncNamespace, prefix: this.name, signal });
+    const { holder } = locks.find(({ name }) => name === this.name) ?? {};
+    if (holder?.reason !== holderName()) return;
+    await client.revokeLease({ leaseId: holder.leaseId, reason: 'the sync has restarted', signal });
   }
 
   async #work(signal: AbortSignal): Promise<void> {
@@ -147,6 +164,7 @@ export class Link {
   async #report(directions: SyncDirections, signal: AbortSignal): Promise<void> {
     const { client, clock, config } = this.#options;
     const { kind, name, namespace } = config;
+    const lease = copyLeaseOf(kind);
     let logged: readonly DirectionStatus[] = [];
     let written: { readonly essence: unknown; readonly untilMs: number } | undefined;
     let renewMs = 0;
@@ -159,9 +177,9 @@ export class Link {
       const essence = [confirmed, ...status.directions.map(withoutTimestamps)];
       const imported = status.directions.find(({ direction }) => direction === 'import');
       try {
-        if (nowMs >= renewMs && clock.wallMs() - (imported?.currentMs ?? 0) < linkTimes.silentMsMax) {
+        if (nowMs >= renewMs && clock.wallMs() - (imported?.currentMs ?? 0) < lease.silentMsMax) {
           await directions.import.target.renew(signal);
-          renewMs = nowMs + linkTimes.renewMs;
+          renewMs = nowMs + lease.renewMs;
         }
         if (written === undefined || nowMs >= written.untilMs || !isDeepStrictEqual(essence, written.essence)) {
           const options = { namespace: syncNamespace, checkSchema: false, signal };

@@ -1,4 +1,4 @@
-// One-shot operations for the command line: copy everything once, or remove all copies.
+// One-shot operations for the command line: copy everything once, remove all copies, or query Docker.
 import { SystemClock } from '../base/system-clock.ts';
 import { counted } from '../base/text/quantities.ts';
 import type { RollcallClient } from '../client/client.ts';
@@ -10,6 +10,8 @@ import type { SyncDirection } from './mirror.ts';
 import { Owner } from './owner.ts';
 import { type Direction, directions, type LeftOut, statusIn, syncNamespace } from '../domain/sync-status.ts';
 import { type SyncDirections, syncDirectionsOf } from './directions.ts';
+import { DockerApi } from './registries/docker/docker-api.ts';
+import { RemoteHttp } from './registries/remote-http.ts';
 
 export interface OnceOptions {
   readonly config: RegistryConfig;
@@ -90,6 +92,11 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
     if (!isDryRun) await client.config.delete(config.name, { namespace: syncNamespace, signal });
     return found;
   });
+}
+
+export function withEngine<Result>(config: RegistryConfig, use: (api: DockerApi) => Promise<Result>): Promise<Result> {
+  const http = new RemoteHttp(config);
+  return use(new DockerApi(http)).finally(() => http.close());
 }
 
 /** Removing an import-only sync must work even if the other registry is shut down or read-only. */

@@ -1,17 +1,24 @@
 import { setMaxListeners } from 'node:events';
+import type { Clock } from '../base/clock.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
+import { untilCalled } from '../base/until-called.ts';
 import type { RollcallClient } from '../client/client.ts';
+import { pause } from '../client/connection/backoff.ts';
 import { HttpServer } from '../daemon/http/http-server.ts';
 import { operatingRoutes } from '../daemon/http/operating-routes.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { openLog } from '../daemon/telemetry/logger.ts';
 import type { SyncConfig } from './config.ts';
 import { Link } from './link.ts';
+import { failOnDeadSocket } from './registries/docker/dead-socket.ts';
+import { socketPathIn } from './registries/docker/docker-host.ts';
 import { SyncMetrics } from './sync-metrics.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
 
 const graceMs = 1_000;
+/** Docker stops the sync together with other containers, whose instances must still be withdrawn. */
+const dockerLingerMs = 1_000;
 
 export interface SyncOptions {
   readonly config: SyncConfig;
@@ -19,10 +26,9 @@ export interface SyncOptions {
   readonly takesOver: boolean;
 }
 
-/** Runs a sync until the signal is aborted. Rejects if it cannot start. */
+/** Runs a sync until the signal is aborted. Rejects if it cannot start, or needs a restart. */
 export async function runSync({ client, config, takesOver }: SyncOptions, signal: AbortSignal): Promise<void> {
   letPoolRest();
-  setMaxListeners(0, signal);
   const clock = new SystemClock();
   const log = openLog({ level: 'info', format: 'auto', memberId: 'sync', clock });
   const metrics = new SyncMetrics(clock);
@@ -51,10 +57,32 @@ export async function runSync({ client, config, takesOver }: SyncOptions, signal
       const port = await http.start(config.metrics.host, config.metrics.port);
       log.logger.info({ metrics: formatHostPort({ ...config.metrics, port }) }, 'serves');
     }
-    await Promise.all(links.map((link) => link.run(signal)));
+    await runLinks(links, config, clock, signal);
   } finally {
     await http.stop(graceMs);
     await log.close(graceMs);
+  }
+}
+
+async function runLinks(
+  links: readonly Link[],
+  { registries }: SyncConfig,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  const end = new AbortController();
+  setMaxListeners(0, end.signal);
+  const engines = registries.filter(({ kind }) => kind === 'docker');
+  const sockets = engines.flatMap(({ url }) => socketPathIn(url) ?? []);
+  const stopped = untilCalled(() => () => undefined, signal).catch(() =>
+    engines.length === 0 ? undefined : pause(clock, dockerLingerMs, end.signal),
+  );
+  const running = links.map((link) => link.run(end.signal));
+  try {
+    await Promise.race([stopped, ...running, ...sockets.map((path) => failOnDeadSocket(path, clock, end.signal))]);
+  } finally {
+    end.abort();
+    await Promise.all(running);
   }
 }
 

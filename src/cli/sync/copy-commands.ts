@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RegistryConfig } from '../../sync/config.ts';
-import { kinds, renewedKinds } from '../../sync/kinds.ts';
+import { renewedKinds, writableKinds } from '../../sync/kinds.ts';
 import type { Copied } from '../../sync/once.ts';
 import { type Direction, directionText } from '../../domain/sync-status.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
@@ -12,7 +12,7 @@ import { collecting } from '../values.ts';
 import { addIstioCommand } from './istio-command.ts';
 import { keysOf, obstaclesOf, registryIn, takeOverText, workOnce } from './sync-work.ts';
 
-const lastingKinds = kinds.filter((kind) => !renewedKinds.includes(kind));
+const lastingKinds = writableKinds.filter((kind) => !renewedKinds.includes(kind));
 
 const importExamples = `
 Examples:
@@ -44,7 +44,7 @@ export function addImportCommand(program: Command, io: CliIo): void {
     .command('import')
     .summary('copy instances from another registry, once')
     .description(
-      `Copies instances from another registry, once. Its kind is one of ${kinds.join(', ')}. The copies do not ` +
+      `Copies instances from another registry, once. Its kind is one of ${writableKinds.join(', ')}. The copies do not ` +
         'change until you import again. `rollcall config import` copies settings.',
     )
     .option('--from <registry>', 'KIND=URL, or with --config a name in the file')
@@ -81,6 +81,11 @@ function withCopyOptions(command: Command): Command {
 async function copy(context: CliContext, direction: Direction, flags: CopyFlags): Promise<void> {
   const { output } = context;
   const config = await registryOf(context, direction, flags);
+  if (config.kind === 'docker') {
+    const field = direction === 'import' ? 'from' : 'to';
+    const message = `--${field} names docker, whose containers only a running sync can register`;
+    throw new CliError(exitCodes.usage, message, 'run `rollcall sync --docker` instead', { field });
+  }
   if (direction === 'export' && renewedKinds.includes(config.kind)) {
     const message = `--to names ${config.kind}, which drops copies that nobody renews`;
     throw new CliError(exitCodes.usage, message, 'run `rollcall sync` with `export` instead', { field: 'to' });

@@ -11,6 +11,7 @@ import type { RegistryConfig } from '../config.ts';
 import { SyncError } from '../connector.ts';
 import type { ServiceNames } from '../names.ts';
 import { configuredConnection, type Connection } from './connection.ts';
+import { socketPathIn } from './docker/docker-host.ts';
 import { KubernetesConnection } from './kubernetes/kubernetes-connection.ts';
 import { proxyFor } from '../../daemon/config/proxy.ts';
 import { Throttle } from './throttle.ts';
@@ -156,6 +157,13 @@ export class RemoteHttp {
     return (await bodyOf(await this.#open(call))).toString();
   }
 
+  /** For a response whose body does not matter. */
+  async headers(call: Call): Promise<Dispatcher.ResponseData['headers']> {
+    const response = await this.#open(call);
+    await bodyOf(response);
+    return response.headers;
+  }
+
   /** @param shape Validates the response, so that a proxy's error page cannot count as an empty list. */
   async json<Shape extends z.ZodType>(
     call: Call,
@@ -166,9 +174,14 @@ export class RemoteHttp {
   }
 
   /** Reads a JSON Lines response, yielding the values of each chunk. */
-  async *lines<Shape extends z.ZodType>(call: Call, shape: Shape): AsyncGenerator<readonly z.output<Shape>[]> {
+  async *lines<Shape extends z.ZodType>(
+    call: Call,
+    shape: Shape,
+    onOpen?: () => void,
+  ): AsyncGenerator<readonly z.output<Shape>[]> {
     // Compression may hold back the lines of a stream.
     const { chunks, what } = await this.#open({ ...call, headers: { 'accept-encoding': 'identity', ...call.headers } });
+    onOpen?.();
     let parts: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of chunks) {
@@ -224,7 +237,9 @@ export class RemoteHttp {
     const { body, method = 'GET', path, query = {}, signal, waitMs = 0 } = call;
     const server = connection.servers[at]?.replace(/\/+$/, '') ?? '';
     this.#url = this.#config.url || server;
-    const available = proxyFor(server, connection.proxy, this.#config.environment);
+    const socketPath = socketPathIn(server);
+    const origin = socketPath === undefined ? server : 'http://localhost';
+    const available = proxyFor(origin, connection.proxy, this.#config.environment);
     // The proxy of a machine often reaches only the internet, and released versions always connected directly.
     const proxy = connection.proxy !== '' || this.#proxied === server ? available : '';
     const failed = (error: unknown): never => {
@@ -235,8 +250,8 @@ export class RemoteHttp {
     const search = new URLSearchParams(pairs.filter(([, value]) => value !== '')).toString();
     const isForm = body instanceof URLSearchParams;
     const type = isForm ? 'application/x-www-form-urlencoded' : 'application/json';
-    const response = await request(`${server}${path}${search === '' ? '' : `?${search}`}`, {
-      dispatcher: this.#agentFor(connection, proxy),
+    const response = await request(`${origin}${path}${search === '' ? '' : `?${search}`}`, {
+      dispatcher: this.#agentFor(connection, proxy, socketPath),
       method,
       signal,
       headers: {
@@ -272,7 +287,7 @@ export class RemoteHttp {
   }
 
   /** Replaces the agent when a certificate was renewed, or the next server has another proxy. */
-  #agentFor({ tls }: Connection, proxy: string): Dispatcher {
+  #agentFor({ tls }: Connection, proxy: string, socketPath: string | undefined): Dispatcher {
     const settings = { tls, proxy };
     if (this.#agent !== undefined && isDeepStrictEqual(this.#agent.settings, settings)) return this.#agent.value;
     if (proxy !== '' && !URL.canParse(proxy))
@@ -282,7 +297,7 @@ export class RemoteHttp {
     const connect = { timeout, checkServerIdentity: checkServerName, ...tls };
     const value =
       proxy === ''
-        ? new Agent({ connect })
+        ? new Agent({ connect: socketPath === undefined ? connect : { timeout, socketPath } })
         : new ProxyAgent({ uri: proxy, requestTls: connect, proxyTls: { timeout }, proxyTunnel: false });
     this.#agent = { value, settings };
     return value;

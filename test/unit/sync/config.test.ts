@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { syncConfigOf, syncSchema } from '../../../src/sync/config.ts';
+import { syncNameOf } from '../../../src/sync/registries/docker/docker-host.ts';
 import { statusIn } from '../../../src/domain/sync-status.ts';
 import { readText } from '../../kit/project/project.ts';
 
@@ -61,8 +62,34 @@ it.each([
   ['kind: zookeeper, url: "zk://z:2181"', /write host:port of each/],
   ['kind: zookeeper, url: "z:2181", scope: services/', /scope.* is not a path/],
   ['kind: etcd, url: "http://e", tokenFile: t', /tokenFile.* has no effect for etcd/],
+  ['kind: docker, export: [web]', /export.* has no effect for docker/],
+  ['kind: docker, removalWait: 5s', /removalWait.* has no effect for docker/],
+  ['kind: docker, url: /var/run/docker.sock', /url.* names no engine/],
+  ['kind: docker, ca: ca.pem', /url.* is a socket, which has no TLS/],
+  ['kind: docker, hostAddress: 0.0.0.0', /hostAddress.* is no address for other hosts/],
+  ['kind: docker, hostAddress: "10.0.0.7:80"', /hostAddress.* without a port/],
+  ['kind: etcd, url: "http://e", network: a', /network.* has no effect for etcd/],
 ])('%s is rejected with its key and advice', (registry, message) => {
   expect(() => configOf(registry)).toThrow(message);
+});
+
+it.each([
+  ['', {}, { url: 'unix:///var/run/docker.sock', removalWait: 0 }],
+  ['', { DOCKER_HOST: 'tcp://proxy' }, { url: 'http://proxy:2375', ca: '' }],
+  [
+    '',
+    { DOCKER_HOST: 'tcp://engine:1', DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: '/tls' },
+    { url: 'https://engine:1', ca: '/tls/ca.pem', certificate: '/tls/cert.pem', key: '/tls/key.pem' },
+  ],
+  ['url: "tcp://engine", ca: ca.pem', { DOCKER_HOST: 'ssh://a' }, { url: 'https://engine:2376', ca: '/etc/ca.pem' }],
+])("Docker's engine follows from {%s} and %j", (keys, environment, expected) => {
+  const text = `registries: {a: {kind: docker, ${keys}}}`;
+  expect(syncConfigOf(text, 'etc/sync.yaml', '/', environment).registries).toMatchObject([expected]);
+});
+
+it('hosts with long names get different, valid names for their syncs', () => {
+  const names = ['1', '2'].map((end) => syncNameOf(`${'Long.name_'.repeat(6)}${end}`));
+  expect(new Set(names.map((name) => configOf('kind: docker', name).registries[0]?.name)).size).toBe(2);
 });
 
 it('the name of a registry has at most 40 characters', () => {

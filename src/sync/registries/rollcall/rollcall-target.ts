@@ -1,3 +1,4 @@
+import { untilCalled } from '../../../base/until-called.ts';
 import { inspectingCaller } from '../../../domain/recent-caller.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { syncKey } from '../../../domain/instances/copy-marks.ts';
@@ -13,10 +14,9 @@ import {
   type Target,
   type Unusable,
 } from '../../connector.ts';
+import { copyLeaseOf } from '../../copy-lease.ts';
 import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
 
-/** Leaves a day to repair a dead sync, after which its copies expire. */
-const leaseMs = apiLimits.ttlMsMax;
 const readMsMax = 120_000;
 /** In UTF-16 code units. Each takes up to three bytes, and the request limit is 1 MiB. */
 const batchUnitsMax = 256 * 1024;
@@ -42,17 +42,20 @@ export class RollcallTarget implements Target {
   readonly #name: string;
   readonly #namespace: string;
   readonly #isPersistent: boolean;
+  readonly #leaseMs: number;
   /** By service and id. */
   #registered = new Map<string, Registered>();
   /** The lease shared by all copies; 0: none yet. */
   #leaseId = 0;
+  #onLeaseLost: (() => void) | undefined;
 
   /** @param isPersistent The copies get no lease. */
-  constructor(client: RollcallClient, { name, namespace }: RegistryConfig, isPersistent: boolean) {
+  constructor(client: RollcallClient, { kind, name, namespace }: RegistryConfig, isPersistent: boolean) {
     this.#client = client;
     this.#name = name;
     this.#namespace = namespace;
     this.#isPersistent = isPersistent;
+    this.#leaseMs = copyLeaseOf(kind).ttlMs;
   }
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
@@ -70,7 +73,15 @@ export class RollcallTarget implements Target {
   /** Keeps the copies while the source is silent. */
   async renew(signal: AbortSignal): Promise<void> {
     const known = this.#leaseId === 0 ? (await this.#instances(signal)).map(({ leaseId }) => leaseId) : [this.#leaseId];
-    await this.#renewed(known, signal);
+    if ((await this.#renewed(known, signal)) === 0 && known.includes(this.#leaseId)) this.#onLeaseLost?.();
+  }
+
+  /** Resolves once `renew` finds that the lease has ended, and the copies with it. */
+  untilChanged(signal: AbortSignal): Promise<void> {
+    return untilCalled<void>((listener) => {
+      this.#onLeaseLost = listener;
+      return () => (this.#onLeaseLost = undefined);
+    }, signal);
   }
 
   copyOf(service: string, original: Original, from: string): Copy | Unusable {
@@ -78,7 +89,8 @@ export class RollcallTarget implements Target {
   }
 
   async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
-    if (!this.#isPersistent) this.#leaseId ||= (await this.#client.grantLease({ ttlMs: leaseMs, signal })).leaseId;
+    if (!this.#isPersistent)
+      this.#leaseId ||= (await this.#client.grantLease({ ttlMs: this.#leaseMs, signal })).leaseId;
     // An update keeps the incarnation, so that callers do not mistake the instance for a new one.
     const isChange = (copy: Copy): boolean => this.#registered.get(keyOf(copy))?.leaseId === this.#leaseId;
     const changes = copies.filter(isChange);
@@ -139,7 +151,8 @@ export class RollcallTarget implements Target {
     for (const leaseId of new Set(leaseIds)) {
       try {
         // Check the TTL: any program can set the sync's metadata key, and copies must not end with its session.
-        if (leaseId !== 0 && (await this.#client.renewLease({ leaseId, signal })).ttlMs === leaseMs) return leaseId;
+        if (leaseId !== 0 && (await this.#client.renewLease({ leaseId, signal })).ttlMs === this.#leaseMs)
+          return leaseId;
       } catch (error) {
         if (!(error instanceof ClientError) || !['UNKNOWN_LEASE', 'PERMISSION_DENIED'].includes(error.reason))
           throw error;
