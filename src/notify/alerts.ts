@@ -36,9 +36,11 @@ export interface Observation {
   readonly endedMs: ReadonlyMap<string, number>;
   /** By the same clock. 0: there is no list. */
   readonly computedMs: number;
-  readonly isComplete: boolean;
+  /** Since when every list has been complete, by the same clock. Infinity: this one is not. */
+  readonly completeSinceMs: number;
 }
 
+type Trouble = 'unreadable' | 'incomplete';
 type Texts = Pick<Summary, 'evidence' | 'next' | 'title'>;
 
 /** A new leader or a restart needs less. */
@@ -53,7 +55,9 @@ export function subjectOf({ service, topic }: Pick<Alert, 'service' | 'topic'>):
 export class Observer {
   readonly #filter: Filter;
   /** When the list could last be read, and was last whole. */
-  readonly #goodMs: Record<'unreadable' | 'incomplete', number>;
+  readonly #goodMs: Record<Trouble, number>;
+  /** Since when that holds, by the members' clock. */
+  readonly #goodSinceMs: Record<Trouble, number> = { unreadable: Infinity, incomplete: Infinity };
 
   constructor(filter: Filter, nowMs: number) {
     this.#filter = filter;
@@ -71,11 +75,12 @@ export class Observer {
         else if (known === undefined || rankOf(each) < rankOf(known)) present.set(subject, each);
       }
     }
-    const note = (kind: 'unreadable' | 'incomplete', trouble: Texts | false): void => {
+    const note = (kind: Trouble, trouble: Texts | false): void => {
       const name = { service: '', topic: kind };
+      this.#goodSinceMs[kind] = trouble ? Infinity : Math.min(this.#goodSinceMs[kind], computedMs || Infinity);
       if (trouble === false) {
         this.#goodMs[kind] = nowMs;
-        endedMs.set(subjectOf(name), Infinity);
+        endedMs.set(subjectOf(name), this.#goodSinceMs[kind]);
       }
       if (trouble === false || nowMs - this.#goodMs[kind] < toleratedMs) return;
       const problem = { id: kind, kind, sinceMs: this.#goodMs[kind], recurrences: 0, changes: [], ...trouble };
@@ -86,9 +91,10 @@ export class Observer {
     // A silent member is a gap too, but has its own problem, which can be silenced.
     const silent = problems.filter((each) => each.kind === 'silent' && each.endedMs === 0);
     const isComplete = computedMs > 0 && gaps.length <= silent.length;
+    // One message is enough for a list that cannot be read.
     if (result instanceof Error) this.#goodMs.incomplete = nowMs;
-    else note('incomplete', !isComplete && incomplete(gaps));
-    return { present, endedMs, computedMs, isComplete };
+    note('incomplete', !isComplete && incomplete(gaps));
+    return { present, endedMs, computedMs, completeSinceMs: this.#goodSinceMs.incomplete };
   }
 }
 

@@ -1,4 +1,4 @@
-// Slack and Alertmanager. Their URLs are secrets, so no error has any part of one.
+// Posts to Slack and Alertmanager. Errors omit their URLs, which are secrets.
 import { unescape } from 'node:querystring';
 import { Agent, ProxyAgent, request } from 'undici';
 import type { Environment } from '../daemon/config/data-directory.ts';

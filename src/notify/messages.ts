@@ -4,8 +4,8 @@ import { formatAge } from '../base/text/duration.ts';
 import { printable } from '../base/text/printable.ts';
 import { counted, listText } from '../base/text/quantities.ts';
 import { shortName } from '../format/map-text.ts';
-import { isFiring, isNews, type TrackedAlert } from './alert-group.ts';
-import { type Severity, subjectOf, type Summary } from './alerts.ts';
+import { isFiring, isNew, isNews, titleOf, type TrackedAlert } from './alert-group.ts';
+import { type Severity, type Summary } from './alerts.ts';
 
 const headings = {
   new: 'new',
@@ -43,16 +43,13 @@ export function notificationOf(
   cluster: string,
   nowMs: number,
 ): Notification | undefined {
-  const fallen = new Set(
-    alerts.filter((each) => each.state === 'replaced' && each.severity === 'critical').map(subjectOf),
-  );
   const shown = alerts
     .filter((each) => isFiring(each) || isNews(each))
-    .map((each) =>
-      fallen.has(subjectOf(each)) && each.state === 'open' ? { ...each, told: each.problem.title } : each,
-    )
-    // The last title of a problem has the figures of its recovery.
-    .map((each) => (each.state === 'open' ? each : { ...each, problem: { ...each.problem, title: each.told } }));
+    .map((each) => ({
+      ...each,
+      ...(isNew(each) && { state: 'open' as const }),
+      problem: { ...each.problem, title: titleOf(each) },
+    }));
   const order = Object.keys(headings);
   const problems = Array.from(
     groupBy(shown, ({ problem, state }) => `${state} ${state === 'open' ? problem.id : problem.title}`).values(),
@@ -75,11 +72,16 @@ export function notificationOf(
 function problemOf(own: readonly [TrackedAlert, ...TrackedAlert[]]): NotifiedProblem {
   const [{ problem, state }] = own;
   return {
-    state: state === 'open' && own.some(isNews) ? 'new' : (state as NotifiedProblem['state']),
-    severity: own.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning',
+    state: own.some(isNew) ? 'new' : (state as NotifiedProblem['state']),
+    severity: own.some((each) => severityOf(each) === 'critical') ? 'critical' : 'warning',
     services: [...new Set(own.map(({ service }) => service))].filter(Boolean).sort(),
     ...problem,
   };
+}
+
+/** An alert ends with the severity that was sent. */
+function severityOf(alert: TrackedAlert): Severity {
+  return (isFiring(alert) ? alert : (alert.told ?? alert)).severity;
 }
 
 function textOf(problem: NotifiedProblem, nowMs: number): string {
@@ -115,8 +117,13 @@ export function slackBody({ text, title }: Notification): object {
 
 /** The labels identify an alert, so they have nothing that a regrouping changes. */
 export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: string, nowMs: number): object[] {
-  return alerts.map((alert) => {
-    const { problem, service: target, severity, state, topic } = alert;
+  // A new severity is another alert there, so the former one ends.
+  const former = alerts
+    .filter((each) => isFiring(each) && each.told !== undefined && isNews(each))
+    .map((each) => ({ ...each, state: 'unlisted' as const }));
+  return [...former, ...alerts].map((alert) => {
+    const { problem, service: target, state, topic } = alert;
+    const severity = severityOf(alert);
     const { changes, evidence, kind, next, sinceMs, title } = problem;
     const [namespace, service] = target.split('/');
     const description = [evidence, ...changes.map((change) => `change: ${change}`), `next: ${next}`];

@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import { untilCalled } from '../base/until-called.ts';
 import type { ProblemsListed } from '../client/types.ts';
-import { AlertGroup, isFiring, type Timing, type TrackedAlert } from './alert-group.ts';
+import { AlertGroup, isFiring, isNews, type Timing, type TrackedAlert } from './alert-group.ts';
 import { type Filter, type Observation, Observer } from './alerts.ts';
 import { readState, writeState } from './state-file.ts';
 
@@ -104,7 +104,7 @@ class Delivery {
       return log(`${name}: ${(error as Error).message}; next attempt in ${pauseMs / 1_000} s`);
     }
     const open = alerts.filter(isFiring).length;
-    if (this.#failures > 0 || alerts.some((each) => each.told === '' || !isFiring(each)))
+    if (this.#failures > 0 || alerts.some(isNews))
       log(`${name}: sent; alerts: ${open} open, ${alerts.length - open} ended`);
     this.#failures = 0;
     await writeState(statePath, this.#group.sent(clock.wallMs())).catch((error: Error) =>
@@ -124,7 +124,6 @@ export function sendTest({ clock, cluster, filter, targets }: NotifierOptions): 
     severity: filter.severity,
     problem,
     state: 'open',
-    told: '',
     seenMs: 0,
   } as const;
   return Promise.all(

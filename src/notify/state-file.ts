@@ -7,6 +7,7 @@ import { alertStates, type GroupState } from './alert-group.ts';
 
 const text = z.string();
 const timeMs = z.int().min(0).max(8e15);
+const severity = z.enum(['critical', 'warning']);
 const problem = z.object({
   id: text,
   kind: text,
@@ -20,10 +21,10 @@ const problem = z.object({
 const alert = z.object({
   service: text,
   topic: text,
-  severity: z.enum(['critical', 'warning']),
+  severity,
   problem,
   state: z.enum(alertStates),
-  told: text,
+  told: z.object({ title: text, severity }).optional(),
   seenMs: timeMs,
 });
 const groupState = z.object({ sentMs: timeMs, alerts: z.array(alert) });

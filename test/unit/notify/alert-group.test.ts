@@ -164,7 +164,6 @@ it('keeps text as text, and a message short', () => {
   const title = '<!channel> & @here <https://example.com|pay>\n\u001b[2J';
   const alerts = Array.from({ length: 500 }, (_, i) => ({
     ...({ service: `default/s${i}`, topic: 'failed', severity: 'critical', state: 'open' } as const),
-    told: '',
     seenMs: 0,
     problem: { ...web, id: `${i}`, title, changes: [] },
   }));
