@@ -1,5 +1,4 @@
 // What is wrong with the instances of one service.
-import { groupBy } from '../../base/group-by.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { stringIn } from '../../core/state-machine/codecs/host-of.ts';
@@ -27,19 +26,17 @@ import { judgedStateOf } from '../health/mishaps.ts';
 import { mergedContext, type ServiceTally } from '../call-stats/recent-calls.ts';
 import { errorsText } from './call-texts.ts';
 import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
-import { type Departure, type Flaps, type Loss, type Recorded } from './instance-events.ts';
+import { type Flaps, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
+import { restart, type Turnover, unreplaced } from './replacements.ts';
 import { metadataOf } from './roles.ts';
 import { failsTooOften } from '../call-stats/symptoms.ts';
 
-export interface InspectedService {
+export interface InspectedService extends Turnover {
   readonly state: () => Registry;
   readonly target: string;
   readonly calls: ServiceTally | undefined;
-  readonly losses: readonly Recorded<Loss>[];
   readonly flaps: readonly Recorded<Flaps>[];
-  readonly returns: readonly Pick<Departure, 'startMs'>[];
-  readonly departures: readonly Departure[];
   readonly wasRemoved: boolean;
   /** The open finding that the service has expired. It outlasts the records of the single losses. */
   readonly expiry: Finding | undefined;
@@ -55,14 +52,6 @@ export interface Inspection {
 const servingText = 'calls to it still succeed, as with fail-open, so the check may be wrong';
 const statusStarting = 1;
 const consulField = 13;
-/** A deployment starts the new instance at most this long before it kills the old one. */
-const overlapMs = 5 * 60_000;
-/** Instances that start this close together are peers, not replacements. */
-const sameStartMs = 60_000;
-/** The same two limits, for a program that is restarted before its lease has expired. */
-const restart = { overlapMs: 30_000, sameStartMs: 10_000 } as const;
-/** How long before or after an instance's deregistration its successor starts. */
-const handover = { beforeMs: 30_000, afterMs: 120_000 } as const;
 
 export function* inspectService(service: InspectedService): Generator<void, Inspection> {
   const { departures, losses, nowMs, state, target } = service;
@@ -74,7 +63,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
   if (guard?.state === 'watching' && guard.steps.length > 0) unserved.delete(guard.version);
   const tally = emptyTally();
   const found: Finding[] = [];
-  const startsMs = departures.map(({ startMs }) => startMs);
+  const startsMs: number[] = [];
   const warming = new Map<Finding, number>();
   let [standbys, maintained, unrouted] = [0, 0, 0];
   yield* visit(state, target, (view) => {
@@ -94,10 +83,9 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
     }
   });
   const oldestMs = warming.size === 0 ? Infinity : yield* oldestCallableMs(service);
-  // An instance that is gone too may have replaced an earlier one, as the next run of a job does.
-  const lostStartsMs = losses.map(({ createdMs }) => createdMs);
-  const lastStartMs = [...startsMs, ...lostStartsMs].reduce((a, b) => Math.max(a, b), 0);
-  const gone = unreplaced(service, additionalStarts(service, startsMs, lostStartsMs));
+  const endedStartsMs = [...losses.map(({ createdMs }) => createdMs), ...departures.map(({ startMs }) => startMs)];
+  const lastStartMs = [...startsMs, ...endedStartsMs].reduce((a, b) => Math.max(a, b), 0);
+  const gone = losses.length === 0 ? [] : unreplaced(unplannedLosses(service), startsMs, service);
   const lost = gone.map(({ atMs, crash, host, instance, unreplacedMs = 0, version, zone }) =>
     finding('instances-down', {
       target,
@@ -297,29 +285,8 @@ function stuck(target: string, view: Uint8Array, nowMs: number): Finding[] {
   return [finding('instances-stuck', { target, evidence, severity, sinceMs, ...placeOf(view) })];
 }
 
-/** A start that comes with the deregistration of another instance only replaces that one, and a return only itself. */
-function additionalStarts(
-  service: InspectedService,
-  startsMs: readonly number[],
-  lostStartsMs: readonly number[],
-): number[] {
-  const { departures, losses, returns } = service;
-  const ofReturns = groupBy(returns, ({ startMs }) => String(startMs));
-  const isNew = (ms: number): boolean => ofReturns.get(String(ms))?.pop() === undefined;
-  const starts = startsMs.filter(isNew).sort((a, b) => a - b);
-  for (const { leftMs, startMs } of departures) {
-    if (losses.every(({ atMs }) => leftMs < atMs)) continue;
-    const at = starts.findIndex(
-      (ms) => ms > startMs && ms >= leftMs - handover.beforeMs && ms <= leftMs + handover.afterMs,
-    );
-    if (at >= 0) starts.splice(at, 1);
-  }
-  return [...starts, ...lostStartsMs.filter(isNew)];
-}
-
-/** Each new instance makes up for one lost instance. A drain declares a loss as planned. */
-function unreplaced({ losses, state, target }: InspectedService, startsMs: number[]): Recorded<Loss>[] {
-  if (losses.length === 0) return [];
+/** A drain declares a loss as planned. */
+function unplannedLosses({ losses, state, target }: InspectedService): Recorded<Loss>[] {
   const { namespace, service } = namesOf(target);
   const drains = new Set(
     Array.from(
@@ -330,26 +297,7 @@ function unreplaced({ losses, state, target }: InspectedService, startsMs: numbe
   const isDrained = ({ host, instance, version, zone }: Loss): boolean =>
     isPlaceDrainedFor(state().table(drainTableName), { namespace, service }, { host, zone }) ||
     ['all ', `id ${instance}`, `host ${host}`, `version ${version}`, `zone ${zone}`].some((key) => drains.has(key));
-  const fromMs = ({ atMs, createdMs, unreplacedMs }: Recorded<Loss>): number =>
-    unreplacedMs !== undefined
-      ? unreplacedMs + 1
-      : Math.min(
-          atMs,
-          Math.max(createdMs + sameStartMs, atMs - overlapMs),
-          Math.max(createdMs + restart.sameStartMs, atMs - restart.overlapMs),
-        );
-  const gone = losses.filter((each) => !isDrained(each) && !state().view(namespace, service, each.instance));
-  // A start replaces the last loss before or just after it. Only a spare one may be further ahead of its loss.
-  const [left, spareMs]: [Recorded<Loss>[], number[]] = [[], []];
-  const timeOf = (each: Recorded<Loss> | number): number =>
-    typeof each === 'number' ? each : Math.max(each.atMs - restart.overlapMs, fromMs(each));
-  for (const each of [...gone, ...startsMs].sort((a, b) => timeOf(a) - timeOf(b))) {
-    if (typeof each !== 'number') left.push(each);
-    else if (left.pop() === undefined) spareMs.push(each);
-  }
-  return left
-    .sort((a, b) => fromMs(b) - fromMs(a))
-    .filter((each) => (spareMs.at(-1) ?? 0) < fromMs(each) || spareMs.pop() === undefined);
+  return losses.filter((each) => !isDrained(each) && !state().view(namespace, service, each.instance));
 }
 
 /** Short-lived instances that follow each other under new ids. */
