@@ -1,3 +1,5 @@
+import { keptTargetsMs } from '../domain/routing/routing.ts';
+
 const mib = 1024 * 1024;
 
 /** Limits and timeouts of a client. Those marked as settable are defaults of ClientOptions or SessionOptions. */
@@ -94,7 +96,7 @@ export const clientLimits = {
   cacheFilesMax: 1_000,
   cacheWriteIntervalMs: 1_000,
   /** How long a resolver keeps the targets that a new cluster does not know. */
-  keptTargetsMs: 600_000,
+  keptTargetsMs,
   /** A resolver retries a rejected query after one to two times this delay. */
   resolverRetryMs: 10_000,
   slowStartMsMax: 3_600_000,

@@ -292,11 +292,13 @@ export function writeExplainResponse(writer: WireWriter, message: ExplainRespons
 export interface DrainResponse {
   readonly header: ResponseHeader | undefined;
   readonly instances: number;
+  readonly missesKept: boolean;
 }
 
 export function writeDrainResponse(writer: WireWriter, message: DrainResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   writer.uint(2, message.instances);
+  writer.bool(3, message.missesKept);
 }
 
 export interface UndrainResponse {

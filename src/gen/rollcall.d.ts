@@ -21413,6 +21413,9 @@ export namespace rollcall {
             /** DrainResponse instances. */
             instances: number;
 
+            /** DrainResponse missesKept. */
+            missesKept: boolean;
+
             /**
              * Creates a new DrainResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -21450,6 +21453,9 @@ export namespace rollcall {
 
                 /** DrainResponse instances */
                 instances?: (number|null);
+
+                /** DrainResponse missesKept */
+                missesKept?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -30802,6 +30802,7 @@ export const rollcall = $root.rollcall = (() => {
 
             DrainResponse.prototype.header = null;
             DrainResponse.prototype.instances = 0;
+            DrainResponse.prototype.missesKept = false;
 
             DrainResponse.create = function(properties) {
                 return new DrainResponse(properties);
@@ -30818,6 +30819,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(10).fork(), _depth + 1).ldelim();
                 if (message.instances != null && $Object.hasOwnProperty.call(message, "instances") && message.instances !== 0)
                     writer.uint32(16).uint32(message.instances);
+                if (message.missesKept != null && $Object.hasOwnProperty.call(message, "missesKept") && message.missesKept !== false)
+                    writer.uint32(24).bool(message.missesKept);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -30864,6 +30867,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.instances = value;
                             else
                                 delete message.instances;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.missesKept = value;
+                            else
+                                delete message.missesKept;
                             continue;
                         }
                     }

@@ -4,7 +4,7 @@ import { inspectingCaller } from '../../domain/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { DrainScope } from '../../client/types.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
-import { checkUndrained, isSelected, warnOfNoMatch } from './drain-effect.ts';
+import { checkUndrained, isSelected, keptWarning, warnOfNoMatch } from './drain-effect.ts';
 import { drainPlace, type PlaceDrainFlags, undrainPlace } from './drain-place.ts';
 import { printCallers } from '../calls/map-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
@@ -116,12 +116,13 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   const { flags, selector, service } = request;
   const { for: ttlMs, reason, wait: timeoutMs } = flags;
   if (output.format === 'table') await printCallers(client, context, service);
-  const { header, instances } = await client.drain(service, { namespace, selector, reason, ttlMs });
+  const { header, instances, missesKept } = await client.drain(service, { namespace, selector, reason, ttlMs });
   const { revision } = header;
   if (output.format === 'table') {
     const count = counted(instances, 'instance');
     await output.lines([`drained ${coveredText(service, selector)}: ${count}, revision ${revision}`]);
   }
+  if (missesKept) output.message(keptWarning);
   if (instances === 0) {
     await warnOfNoMatch(client, context, service, selector);
     const undo = `\`rollcall drain ${service} ${selectorOption(selector)} --undo\``;

@@ -8,6 +8,10 @@ import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { nearMatchText, unlessRejected, warnIfUnknown } from './unknown-names.ts';
 
+export const keptWarning =
+  'warning: for 11 minutes after a restore, callers may keep instances that are not registered, and this drain ' +
+  'misses those; drain each with `rollcall drain SERVICE --id ID`';
+
 /** Maximum number of drains listed by name. */
 const namedMax = 5;
 

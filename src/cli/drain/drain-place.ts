@@ -11,7 +11,7 @@ import { tableLines } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
-import { checkUndrained } from './drain-effect.ts';
+import { checkUndrained, keptWarning } from './drain-effect.ts';
 import { isUnknown, searchPlace, unknownPlace } from '../instances/hosts-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
 import { nearMatchText, unlessRejected } from './unknown-names.ts';
@@ -58,8 +58,13 @@ export async function drainPlace(
     const message = `no other ${kind} has a callable instance of ${emptied.join(', ')}; nothing was drained`;
     throw new CliError(exitCodes.usage, message, 'start instances elsewhere first, or add --force', { field: 'force' });
   }
-  const drain = async ({ namespace, service }: ServiceName): Promise<number> =>
-    (await client.drain(service, { namespace, selector, reason, ttlMs })).header.revision;
+  let hasWarned = false;
+  const drain = async ({ namespace, service }: ServiceName): Promise<number> => {
+    const { header, missesKept } = await client.drain(service, { namespace, selector, reason, ttlMs });
+    if (missesKept && !hasWarned) output.message(keptWarning);
+    hasWarned ||= missesKept === true;
+    return header.revision;
+  };
   let drained: Drained[];
   if (allServices) {
     const revision = await drain(everyService);

@@ -143,6 +143,8 @@ export interface Drained {
   readonly header: Header;
   /** How many instances are covered now. */
   readonly instances: number;
+  /** After a recent restore, callers may keep unregistered instances. Only a drain of their id or service reaches those. */
+  readonly missesKept?: true;
 }
 
 export type UndrainOptions = Omit<DrainOptions, 'ttlMs'>;

@@ -106,8 +106,8 @@ export async function drain(send: SendOrder, service: string, options: types.Dra
   checkArguments.drain('', options);
   const { namespace = defaultNamespace, reason = '', selector, signal, ttlMs = 0 } = options;
   const request = withWholeNumbers({ namespace, service, selector, reason, ttlMs });
-  const { header, instances } = await send('drain', request, { write: true, signal });
-  return { header: fromHeader(header), instances };
+  const { header, instances, missesKept } = await send('drain', request, { write: true, signal });
+  return { header: fromHeader(header), instances, ...(missesKept && { missesKept }) };
 }
 
 export async function undrain(

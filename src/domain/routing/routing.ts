@@ -6,6 +6,9 @@ import { calledNow } from './fallback.ts';
 import { distinctAddresses } from './shared-addresses.ts';
 import { type Loadable, zoneFractions } from './zone-loads.ts';
 
+/** How long a resolver keeps the targets that a new cluster does not know. */
+export const keptTargetsMs = 600_000;
+
 /** The values of `rollcall.v1.Target.priority`. Each further standby cluster has the next number. */
 export const priorities = { called: 0, otherZone: 1, lastResort: 2, standbyCluster: 3 } as const;
 

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Replica } from '../../core/replica/types.ts';
+import { keptTargetsMs } from '../../domain/routing/routing.ts';
 
 /** How long a new or restored cluster waits for registrations before it serves clients of another cluster. */
 export const newClusterMs = 60_000;
@@ -20,6 +21,11 @@ export class ClusterAge {
 
   get isNew(): boolean {
     return this.ms < newClusterMs;
+  }
+
+  /** Whether callers may still keep instances of the cluster before the restore. */
+  get isRecentlyRestored(): boolean {
+    return this.#replica.state.restored !== undefined && this.ms < newClusterMs + keptTargetsMs;
   }
 
   /** The cluster is at least this old. */

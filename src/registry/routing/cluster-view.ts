@@ -18,6 +18,7 @@ import {
   callerRuleOf,
   type CallersPolicy,
 } from '../../core/state-machine/tables/policy-table.ts';
+import type { DrainSelector } from '../../core/state-machine/codecs/condition-codec.ts';
 import { drainsOf, drainTableName } from '../../core/state-machine/tables/drain-table.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
@@ -170,10 +171,10 @@ export class ClusterView {
     return callerRuleOf(this.#options.replica.state.table(policyTableName), name);
   }
 
-  /** Whether a drain covers all of a service of this cluster. */
-  isDrained({ cluster = '', namespace, service }: PlacedService): boolean {
+  /** The drains of a service of this cluster. */
+  drainsOf({ cluster = '', namespace, service }: PlacedService): DrainSelector[] {
     const drains = drainsOf(this.#options.replica.state.table(drainTableName), namespace, service);
-    return this.isOwn(cluster) && [...drains].some(({ selector }) => selector.kind === 'all');
+    return this.isOwn(cluster) ? Array.from(drains, ({ selector }) => selector) : [];
   }
 
   /** Whether there is nothing to call only because another cluster has not responded yet. */

@@ -156,14 +156,17 @@ describe('answers', () => {
     expect(await take()).toMatchObject([{ targets: [{}], drained: { ids, tooMany: false } }]);
   });
 
-  it('call every unknown instance drained while the whole service is, also if it has none', async () => {
+  it.each([
+    { selector: { all: true }, drained: { tooMany: true } },
+    { selector: { id: 'kept' }, drained: { ids: ['kept'], tooMany: false } },
+  ])('pass the drain $selector on, also if it covers no instance', async ({ drained, selector }) => {
     const { open, send, take } = connect();
     open(1);
     expect(await take()).toMatchObject([{ drained: { tooMany: false } }]);
     send({ followId: 1, ack: 1 });
-    const request = parseDrain(v1.DrainRequest.encode({ ...web, selector: { all: true } }).finish());
+    const request = parseDrain(v1.DrainRequest.encode({ ...web, selector }).finish());
     await cluster.outcome(services().traffic.drain(request, root));
-    expect(await take()).toMatchObject([{ drained: { tooMany: true } }]);
+    expect(await take()).toMatchObject([{ drained }]);
   });
 
   it('are never older than the answer of the client', async () => {

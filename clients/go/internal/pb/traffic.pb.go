@@ -2065,6 +2065,7 @@ type DrainResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Instances     uint32                 `protobuf:"varint,2,opt,name=instances,proto3" json:"instances,omitempty"`
+	MissesKept    bool                   `protobuf:"varint,3,opt,name=misses_kept,json=missesKept,proto3" json:"misses_kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2111,6 +2112,13 @@ func (x *DrainResponse) GetInstances() uint32 {
 		return x.Instances
 	}
 	return 0
+}
+
+func (x *DrainResponse) GetMissesKept() bool {
+	if x != nil {
+		return x.MissesKept
+	}
+	return false
 }
 
 type UndrainRequest struct {
@@ -6454,10 +6462,12 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12<\n" +
 	"\bselector\x18\x03 \x01(\v2 .rollcall.goclient.DrainSelectorR\bselector\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x15\n" +
-	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMs\"h\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMs\"\x89\x01\n" +
 	"\rDrainResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x1c\n" +
-	"\tinstances\x18\x02 \x01(\rR\tinstances\"\x9e\x01\n" +
+	"\tinstances\x18\x02 \x01(\rR\tinstances\x12\x1f\n" +
+	"\vmisses_kept\x18\x03 \x01(\bR\n" +
+	"missesKept\"\x9e\x01\n" +
 	"\x0eUndrainRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12<\n" +

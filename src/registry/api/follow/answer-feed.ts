@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import { type CallableSet, isCallable, isDrained } from '../../../domain/routing/callable-set.ts';
 import { routingAnswer } from '../../../domain/routing/routing.ts';
 import type { Candidate } from '../../routing/candidate.ts';
@@ -112,7 +113,7 @@ function describeService(clusters: ClusterView, query: ClusterQuery, service: Se
     staleClusters: sources.filter((each) => each.isStale || unheard.includes(each)).map(({ cluster }) => cluster),
     unheardClusters: unheard.map(({ cluster }) => cluster),
     excluded: excludedFrom(set),
-    drained: drainedOf(set, clusters.isDrained(query)),
+    drained: drainedOf(set, clusters.drainsOf(query)),
     warmUpMs: clusters.warmUpMsOf(query),
     rule: rule && { ...rule, callers: [] },
   };
@@ -127,10 +128,12 @@ function whyEmpty(query: ClusterQuery, { registered }: ServiceSet): string {
 }
 
 /** Sends all ids or none, since a client would keep calling an instance that a partial list omits. */
-function drainedOf({ registered }: CallableSet<Candidate>, isWhole: boolean): Answer['drained'] {
-  const ids = registered.filter(isDrained).map(({ id }) => id);
-  const bytes = ids.reduce((sum, id) => sum + id.length + idOverheadBytes, 0);
+function drainedOf({ registered }: CallableSet<Candidate>, drains: readonly DrainSelector[]): Answer['drained'] {
   // After a restore, callers may keep instances that only they know.
+  const named = drains.flatMap(({ kind, value }) => (kind === 'id' ? value : []));
+  const isWhole = drains.some(({ kind }) => kind === 'all');
+  const ids = [...new Set([...registered.filter(isDrained).map(({ id }) => id), ...named])];
+  const bytes = ids.reduce((sum, id) => sum + id.length + idOverheadBytes, 0);
   return isWhole || bytes > followLimits.drainedBytesMax ? { ids: [], tooMany: true } : { ids, tooMany: false };
 }
 

@@ -56,6 +56,7 @@ import type {
   WatcherSource,
 } from './traffic-types.ts';
 import type { Caller, StreamSink, SubscriptionStream } from '../types.ts';
+import { ClusterAge } from '../cluster-age.ts';
 import { expiryReport } from '../../routing/missing-instances.ts';
 import { ServiceOutages } from '../../routing/service-outages.ts';
 
@@ -95,6 +96,7 @@ export class TrafficApi {
   /** Each makes every member scan its call history without a pause. */
   readonly #statsReads = new Admission({ callsMax: inventoryLimits.scansMax });
   readonly #recent: RecentCallers;
+  readonly #age: ClusterAge;
   readonly noteLookup: NoteLookup;
 
   constructor(options: TrafficApiOptions) {
@@ -111,6 +113,7 @@ export class TrafficApi {
     options.callers.onReport = (digests, identity) => calls.add(digests, identity);
     this.guards = new Guards({ replica, view: options.view, calls, clock: options.clock });
     this.inventory = new Inventory(options);
+    this.#age = new ClusterAge(replica, options.clock);
     this.#recent = new RecentCallers(replica, options.clock);
     this.noteLookup = this.#recent.note;
     serveWatcherRequests(replica, this.#watchers);
@@ -200,7 +203,9 @@ export class TrafficApi {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
       const { instances, revision } = await changeDrain(this.#options, request, caller);
-      return { header: writeHeader(replica, revision), instances };
+      const { kind } = request.selector;
+      const missesKept = kind !== 'id' && kind !== 'all' && this.#age.isRecentlyRestored;
+      return { header: writeHeader(replica, revision), instances, missesKept };
     });
   }
 
