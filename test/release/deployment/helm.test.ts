@@ -3,6 +3,7 @@ import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { makeImage } from '../../../scripts/release/archives.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
 import { block, canRunHelm, HelmSite, type Writer } from './helm-site.ts';
 import { writing } from './kubernetes-cluster.ts';
 import { makeRelease, version } from './release-files.ts';
@@ -48,12 +49,15 @@ describe.skipIf(!canRunHelm)('Helm 4 with `rollcall init`, in three zones', { ti
       gateway: { ...gateway, replicas: 1 },
       sync: { ...sync, replicas: 1 },
       readReplicas: [{ name: 'r1', zone: 'zone-2' }],
+      notifiers: [{ name: 'shop', namespace: 'shop', slack: [{ secret: 'shop-slack' }] }],
     });
     const [install = '', status = ''] = block('helm install').split('\n');
     await site.addSchemas();
     await site.run(block('rollcall init') + certifying('r1') + block('for crt in'));
     await site.run(`for n in 1 2 3; do kubectl label node node-$n topology.kubernetes.io/zone=zone-$n; done
-      kubectl create namespace shop`);
+      kubectl create namespace shop
+      echo http://10.0.0.254:8090/hook > slack-url.txt
+      ${block('shop-slack --from-file')}`);
     expect(await site.run(`${install} --wait`)).not.toMatch(/warning/i);
     expect(await site.run(status)).toMatch(/^The cluster is healthy: [^]*^1 read replica: r1$/m);
 
@@ -108,11 +112,19 @@ describe.skipIf(!canRunHelm)('Helm 4 with `rollcall init`, in three zones', { ti
     expect(await browser('other.example.com')).not.toMatch(/ 200$/);
   });
 
+  it('has a notifier that reports a service of its namespace', async () => {
+    const chat = 'http.createServer((q, r) => q.on("end", () => r.end("ok")).pipe(fs.createWriteStream("chat")))';
+    site.sandbox.start(`exec node -e '${chat}.listen(8090, "10.0.0.254")'`);
+    await site.run('rollcall register cart --id one --namespace shop --endpoint main=http://10.0.0.254:81 --ttl 5s');
+    await eventually(async () => expect(await site.run('cat chat || true')).toContain('shop/cart'), 180_000);
+    await site.run('rollcall drain cart --namespace shop --all');
+  });
+
   it('upgrades one pod at a time, and no write fails', async () => {
     writer = await site.startWriter();
     const before = await site.pods(uids);
     const off = { enabled: false };
-    const values = { config: { clusterName: 'dc1' }, gateway: off, sync: off };
+    const values = { config: { clusterName: 'dc1' }, gateway: off, sync: off, notifiers: [] };
     expect(await site.mostMissingDuring(() => site.upgrade(values))).toBe(1);
     const after = await site.pods(uids);
     expect(after.filter((pod) => before.includes(pod))).toEqual([]);

@@ -118,7 +118,25 @@ it('cluster.md installs the Debian package on three machines, and deploy.md adds
   await run(write);
 
   await deployWithSystemd({ sandbox, executable }, run);
-}, 240_000);
+
+  const notifications = 'docs/operating/notifications.md';
+  const chat = 'http.createServer((q, r) => q.on("end", () => r.end("ok")).pipe(fs.createWriteStream("chat")))';
+  sandbox.start(`exec node -e '${chat}.listen(8090, "10.0.0.254")'`);
+  await sandbox.outputOf(`${computer}set -a; . rollcall-cluster/clients/operator/client.env; set +a
+    mkdir -p c/etc/rollcall-notify/shop
+    cp $ROLLCALL_CA c/etc/rollcall-notify/shop/ca.crt
+    rollcall role set notify --allow 'read=shop/*' --for token:notify
+    rollcall token create notify > c/etc/rollcall-notify/shop/token
+    rollcall register cart --id one --namespace shop --endpoint main=http://10.0.0.254:81 --ttl 5s`);
+  await must(
+    machines[2],
+    'a machine',
+  )(`cd /etc/rollcall-notify/shop
+    echo http://10.0.0.254:8090/hook > slack-url.txt
+    printf %s ${quoted(blockStarting(notifications, 'ROLLCALL_SERVER='))} > environment
+    ${blockStarting(notifications, 'chown')}`);
+  await eventually(async () => expect(await sandbox.outputOf('cat chat || true')).toContain('shop/cart'), 120_000);
+}, 420_000);
 
 const containersPage = 'docs/operating/containers.md';
 const hasDocker = ['dockerd', 'docker', 'docker-compose', 'iptables'].every(isInstalled);
