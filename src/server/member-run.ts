@@ -187,6 +187,7 @@ export class MemberRun {
       ...(autoJoin === undefined ? {} : { autoJoin }),
       clusterName: config.clusterName,
       remoteTokens: config.remoteTokens,
+      sharedCluster: this.#options.sharedCluster,
       dataDirectory: config.dataDirectory,
       initialMembers: config.initialMembers.map(({ id, peerAddress }) => ({ id, peerAddress })),
       listenClient: config.listen.client,

@@ -89,6 +89,7 @@ export interface MemberOptions
   readonly clusterName?: string;
   /** The directory with the tokens for other clusters. Default: there are none. */
   readonly remoteTokens?: string;
+  readonly sharedCluster?: RemotesOptions['sharedCluster'];
   readonly onRemoteContact?: RemotesOptions['onContact'];
   /** Absolute. */
   readonly dataDirectory: string;
@@ -208,6 +209,7 @@ export class Member {
       replica,
       clock,
       tokenDirectory: options.remoteTokens ?? '',
+      sharedCluster: options.sharedCluster,
       quotas: () => this.quotas,
       onContact: options.onRemoteContact,
     });

@@ -1,12 +1,17 @@
 import type { HostPort } from '../daemon/config/config-fields.ts';
 import type { AutoJoinOptions } from '../core/replica/membership/joining.ts';
 import type { RecordedMembership } from '../core/replica/membership/cluster-admin.ts';
+import type { SharedCluster } from '../registry/remote/remotes.ts';
+
+export type { SharedCluster };
 
 export interface RunOptions {
   /** The program version, shown by `cluster status`. */
   readonly version: string;
   /** An additional address that serves the same routes as `listen.web`. */
   readonly furtherWeb?: HostPort;
+  /** For `rollcall dev --fallback`. */
+  readonly sharedCluster?: SharedCluster | undefined;
   /** Every SIGHUP stops the member. Default: only that of a closed terminal. */
   readonly stopsOnHangup?: boolean;
   /** Called right before the member listens for clients and peers. */

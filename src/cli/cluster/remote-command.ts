@@ -106,7 +106,7 @@ async function print(
 }
 
 /** Polls for the result of the first connection: a member contacts a new remote at once, with a 2 s timeout. */
-async function firstContact(client: RollcallClient, name: string): Promise<RemoteReport | undefined> {
+export async function firstContact(client: RollcallClient, name: string): Promise<RemoteReport | undefined> {
   for (let left = 25; left > 0; left--) {
     await sleep(100);
     const report = (await client.listRemotes()).remotes.find((each) => each.name === name);

@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
+import type { RollcallClient } from '../../client/client.ts';
 import type { Discovered, Instance, Paged, ProblemsListed, ServicesListed } from '../../client/types.ts';
 import { tryProblems } from '../cluster/problem-list.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
+import { unlessRejected } from '../drain/unknown-names.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import {
   inNamespaces,
@@ -78,8 +80,16 @@ export function addServicesCommand(program: Command, io: CliIo): void {
         const listed = { ...pagedTogether(lists), services: lists.flatMap(({ services }) => services) };
         await showServices(context, prefix, listed, await tryProblems(client, context.timeoutMs));
         if (listed.services.length === 0) await notePartialList(client, context, 'service', options);
+        const clusters = context.output.format === 'json' ? '' : await fallbackOfAll(client, context);
+        if (clusters !== '') context.output.message(`note: other services resolve to the cluster ${clusters}`);
       });
     });
+}
+
+/** The clusters of the fallback for '*', which may have services that are unknown here; '' if there is none. */
+async function fallbackOfAll(client: RollcallClient, { namespace }: CliContext): Promise<string> {
+  const listed = await unlessRejected(client.listPolicies({ namespace, service: '*', consistency: 'stale' }));
+  return listed?.policies.flatMap(({ fallback }) => fallback?.clusters ?? []).join(', then ') ?? '';
 }
 
 async function showServices(
@@ -137,13 +147,19 @@ export function addDiscoverCommand(program: Command, io: CliIo): void {
     .action(async (service: string, flags: ReadFlags) => {
       const context = contextOf(discover, io);
       const request = { ...readOptions(context, flags), service, ...filterOf(flags) };
-      const lists = await withRetryNotices(context, (client) =>
-        inNamespaces(client, context, request, (namespace) => client.discover({ ...request, namespace })),
-      );
-      const known = lists.some((each) => each.known);
-      const found = { ...pagedTogether(lists), known, instances: lists.flatMap(({ instances }) => instances) };
-      await showInstances(context, service, found, flags.wide === true);
-      if (!found.known) throw unknownService(context, service);
+      await withRetryNotices(context, async (client) => {
+        const lists = await inNamespaces(client, context, request, (namespace) =>
+          client.discover({ ...request, namespace }),
+        );
+        const known = lists.some((each) => each.known);
+        const found = { ...pagedTogether(lists), known, instances: lists.flatMap(({ instances }) => instances) };
+        await showInstances(context, service, found, flags.wide === true);
+        if (known) return;
+        const clusters = context.output.format === 'json' ? '' : await fallbackOfAll(client, context);
+        const note = `note: calls to it go to the cluster ${clusters}; see \`rollcall resolve ${service}\``;
+        if (clusters !== '') context.output.message(note);
+        throw unknownService(context, service);
+      });
     });
 }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { FileError } from '../../base/text/file-text.ts';
+import { hostOf } from '../../client/connection/addresses.ts';
 import type { MemberConfig } from '../../server/config/config.ts';
 import type { ReadyInfo } from '../../server/run-options.ts';
 import { startWorkerEarly } from '../../server/threads/worker-start.ts';
@@ -13,8 +14,9 @@ import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { packageVersion } from '../package-version.ts';
 import { parseInteger } from '../values.ts';
+import type { DevFallback } from './dev-fallback.ts';
 import type { DevNetwork, NetworkFlags } from './dev-network.ts';
-import { devNetworkOf, hostOf, isOwnHost, loopback, ownNetworks, parseListen } from './dev-network.ts';
+import { devNetworkOf, isOwnHost, loopback, ownNetworks, parseListen } from './dev-network.ts';
 import { anyPorts, consulPort, devPort, devPortMax, dnsPort, type Ports, portsFrom } from './dev-ports.ts';
 
 const devExamples = `
@@ -23,6 +25,7 @@ Examples:
   rollcall dev --demo
   rollcall dev --data ./registry
   rollcall dev --port 0
+  rollcall dev --fallback staging
   rollcall dev --listen 0.0.0.0 --advertise rollcall
   rollcall dev --otlp http://127.0.0.1:4318`;
 
@@ -41,7 +44,7 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
       new Option(
         '--demo',
         'also run a small shop with real calls, a bad canary, a dead host and versions to roll out',
-      ).conflicts(['data', 'listen']),
+      ).conflicts(['data', 'fallback', 'listen']),
     )
     .option('--data <dir>', 'keep the data in this directory')
     .option(
@@ -50,6 +53,10 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
         `default, the member also answers Consul's clients at port ${consulPort}, and DNS at port ${dnsPort}`,
       parsePort,
       devPort,
+    )
+    .option(
+      '--fallback <context>',
+      'resolve the services that have no instance here to the cluster of this `rollcall login`',
     )
     .option(
       '--listen <address>',
@@ -68,12 +75,23 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
       startWorkerEarly();
       const context = contextOf(command, io);
       const network = await devNetworkOf(flags, context.servers);
+      const fallback = flags.fallback === undefined ? undefined : await fallbackTo(flags.fallback, context);
       const ports = await (flags.port === 0 ? anyPorts(network) : portsFrom(flags.port, network, context.output));
-      done(await runDev(context, flags, ports, network));
+      done(await runDev(context, flags, { fallback, network, ports }));
     });
 }
 
-async function runDev(context: CliContext, flags: DevFlags, ports: Ports, network: DevNetwork): Promise<number> {
+async function fallbackTo(name: string, context: CliContext): Promise<DevFallback> {
+  return (await import('./dev-fallback.ts')).DevFallback.of(name, context);
+}
+
+interface DevParts {
+  readonly fallback: DevFallback | undefined;
+  readonly network: DevNetwork;
+  readonly ports: Ports;
+}
+
+async function runDev(context: CliContext, flags: DevFlags, { fallback, network, ports }: DevParts): Promise<number> {
   const { data, demo, otlp = '' } = flags;
   const { memberConfigOf } = await import('../../server/config/config.ts');
   const { runMember } = await import('../../server/run-member.ts');
@@ -89,11 +107,18 @@ async function runDev(context: CliContext, flags: DevFlags, ports: Ports, networ
     const onReady = (info: ReadyInfo): void => {
       const [port] = ports.row;
       const server = isDefaultTarget(context, network, port) ? '' : ` --server ${addressOf(network.local, port)}`;
-      const shown = { directory: config.dataDirectory, temporary: temporary !== undefined, server };
+      const shown = { directory: config.dataDirectory, temporary: temporary !== undefined, server, fallback };
       const report = (isDemo: boolean): void => {
         printReady(context, reachedAt(network.advertised, info), { ...shown, isDemo });
         printWarnings(context, network, port);
       };
+      if (fallback !== undefined) {
+        const started = fallback.start(addressOf(network.local, port)).catch((error: Error) => error.message);
+        return void started.then((problem) => {
+          report(false);
+          if (problem !== '') context.output.message(`warning: ${flags.fallback} cannot be read: ${problem}`);
+        });
+      }
       if (shop === undefined) return report(false);
       shop.start(info.clientAddress).then(
         () => report(true),
@@ -106,9 +131,10 @@ async function runDev(context: CliContext, flags: DevFlags, ports: Ports, networ
     };
     const consul = ports.consul === undefined ? {} : { furtherWeb: { host: network.host, port: ports.consul } };
     const options = { version: packageVersion(), onReady, releasePorts: ports.release, stopsOnHangup: true };
-    return await runMember(config, { ...options, ...consul });
+    return await runMember(config, { ...options, ...consul, sharedCluster: fallback?.cluster });
   } finally {
     shop?.stop();
+    fallback?.stop();
     await ports.release();
     // A failed member closes nothing: LevelDB may still write a file into the directory that is being removed.
     if (temporary !== undefined) await rm(temporary, { recursive: true, force: true, maxRetries: 10 });
@@ -175,10 +201,19 @@ function printWarnings(context: CliContext, network: DevNetwork, port: number): 
   output.message(`  export ROLLCALL_SERVER=${addressOf(network.local, port)}`);
 }
 
+interface Shown {
+  readonly directory: string;
+  readonly temporary: boolean;
+  readonly isDemo: boolean;
+  /** The option that commands need to reach this member, if any. */
+  readonly server: string;
+  readonly fallback: DevFallback | undefined;
+}
+
 function printReady(
   { io, output }: CliContext,
   { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
-  { directory, isDemo, server, temporary }: { directory: string; temporary: boolean; isDemo: boolean; server: string },
+  { directory, fallback, isDemo, server, temporary }: Shown,
 ): void {
   if (output.format === 'json') {
     const web = { web: webAddress ?? null, consul: furtherWebAddress ?? null, dns: dnsAddress ?? null };
@@ -205,6 +240,7 @@ function printReady(
     ...(webAddress === undefined ? [] : [`web UI           http://${webAddress}/ui/`]),
     ...(furtherWebAddress === undefined ? [] : [`Consul's clients http://${furtherWebAddress}`]),
     ...(dnsAddress === undefined ? [] : [`DNS              ${dnsAddress}`]),
+    ...(fallback === undefined ? [] : [`fallback         ${fallback.text}`]),
     `data             ${directory}${temporary ? ' (removed at the end)' : ''}`,
     '',
     ...(isDemo ? demoHints : hints),
@@ -243,6 +279,7 @@ function parsePort(text: string): number {
 interface DevFlags extends NetworkFlags {
   readonly data?: string;
   readonly demo?: true;
+  readonly fallback?: string;
   readonly otlp?: string;
   readonly port: number;
 }

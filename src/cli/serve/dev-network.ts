@@ -5,6 +5,7 @@ import { hostname, type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
 import { InvalidArgumentError } from 'commander';
 import { addressBytes } from '../../base/net/ip-address.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
+import { hostOf } from '../../client/connection/addresses.ts';
 import { isPrivate } from '../../daemon/net/targets.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
@@ -64,10 +65,6 @@ export async function devNetworkOf(
 export function isOwnHost(host: string, { advertised, host: listening, local, names }: DevNetwork): boolean {
   if (host === 'localhost') return isLoopback(local);
   return [advertised, listening, local, ...names].includes(host);
-}
-
-export function hostOf(address: string): string {
-  return address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
 }
 
 /** Loopback, and the private networks that this machine is in. */

@@ -102,6 +102,7 @@ export function* remoteFindings(clusters: ClusterView, nowMs: number): Generator
     const title = problem === '' ? `the access to cluster ${name} expires` : `cluster ${name} cannot be read`;
     if (evidence !== '') yield finding('remote', { name, title, evidence });
   }
+  if (clusters.isOverlay) return;
   for (const report of activeFallbacks(clusters, reports)) {
     const target = serviceTarget(report);
     const evidence = fallbackLines(report).join('; ');

@@ -18,14 +18,22 @@ export interface RemoteConnectionListener {
   requested(): void;
 }
 
+export interface RemoteChannel {
+  readonly channel: Channel;
+  /** Set if the channel has no token, because this file does not exist. */
+  readonly missingTokenFile?: string;
+}
+
 export interface RemoteConnectionOptions {
   readonly servers: readonly string[];
   /** Rejects if the files of this member cannot be used. */
-  readonly connect: (address: string) => Promise<Channel>;
+  readonly connect: (address: string) => Promise<RemoteChannel>;
   readonly clock: Clock;
   readonly listener: RemoteConnectionListener;
 }
 
+/** gRPC's status code. */
+const unauthenticated = 16;
 export const ownClusterProblem = 'its servers are members of this cluster';
 /** Limits text from the remote cluster, which is shown to users. */
 const textLengthMax = 300;
@@ -106,8 +114,10 @@ export class RemoteConnection {
     this.#isRequesting = true;
     const startMs = clock.monotonicMs();
     let channel = this.#channel;
+    let missingTokenFile: string | undefined;
     try {
-      this.#channel = channel ??= await connect(servers[this.#at] ?? '');
+      if (channel === undefined) ({ channel, missingTokenFile } = await connect(servers[this.#at] ?? ''));
+      this.#channel = channel;
       if (this.#isClosed) return this.#drop();
       const { clusterId, expiresMs, identity, problem } = v1.WhoAmIResponse.decode(await this.#whoAmI(channel));
       if (channel !== this.#channel) return;
@@ -119,7 +129,10 @@ export class RemoteConnection {
         tokenExpiresMs: Number.isNaN(new Date(expiresMs).getTime()) ? 0 : expiresMs,
       };
     } catch (error) {
-      if (channel === this.#channel) this.fail(connectFailure(textOf(error)));
+      // The remote would advise a certificate, which members do not show.
+      const lacksToken = missingTokenFile !== undefined && (error as { code?: unknown }).code === unauthenticated;
+      const advice = `it needs a token: run \`rollcall token create NAME\` there, and save it here as ${missingTokenFile}`;
+      if (channel === this.#channel) this.fail(lacksToken ? advice : connectFailure(textOf(error)));
       return;
     } finally {
       this.#isRequesting = false;

@@ -6,7 +6,7 @@ import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '.
 import type { Clock } from '../../base/clock.ts';
 import { pemParts } from '../../base/text/pem.ts';
 import type { Quotas } from '../../domain/limits/shared-quota.ts';
-import type { Channel } from '../../client/connection/channel.ts';
+import type { ClientTls } from '../../client/connection/client-tls.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import {
   allServices,
@@ -16,12 +16,22 @@ import {
 } from '../../core/state-machine/tables/policy-table.ts';
 import { remoteLimits } from './limits.ts';
 import { type ClusterHost, RemoteCluster } from './remote-cluster.ts';
+import type { RemoteChannel } from './remote-connection.ts';
+
+/** The cluster behind a developer's member, with the developer's credentials. */
+export interface SharedCluster {
+  /** Only these get the credentials: anybody who reaches such a member can change its remotes. */
+  readonly servers: readonly string[];
+  readonly tls: ClientTls | undefined;
+  readonly tokenFile: string | undefined;
+}
 
 export interface RemotesOptions {
   readonly replica: Pick<Replica, 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly clock: Clock;
   /** Has a file NAME.token for each cluster that requires one; '': there are none. */
   readonly tokenDirectory: string;
+  readonly sharedCluster?: SharedCluster | undefined;
   readonly quotas: () => Quotas;
   /** See ClusterHost. */
   readonly onContact?: ((cluster: string, problem: string) => void) | undefined;
@@ -51,6 +61,10 @@ export class Remotes implements RemoteSource {
     replica.onApplied(() => {
       if (replica.state.table(policyTableName).lastChangedAt !== this.#revision) this.#update();
     });
+  }
+
+  get isOverlay(): boolean {
+    return this.#options.sharedCluster !== undefined;
   }
 
   read(cluster: string, name: RemoteRequest): RemoteService | undefined {
@@ -119,13 +133,15 @@ export class Remotes implements RemoteSource {
   }
 
   /** Uses only the record and the token file: the credentials of this process are for its own cluster. */
-  async #connect(name: string, { ca }: RemotePolicy, address: string): Promise<Channel> {
-    const { tokenDirectory } = this.#options;
+  async #connect(name: string, { ca }: RemotePolicy, address: string): Promise<RemoteChannel> {
+    const { sharedCluster: shared, tokenDirectory } = this.#options;
     const { channelWith } = await import('../../client/connection/grpc-channel.ts');
+    if (shared?.servers.includes(address)) return { channel: channelWith(address, shared.tls, shared.tokenFile) };
     const file = join(tokenDirectory, `${name}.token`);
     const isThere = (error: NodeJS.ErrnoException): boolean => error.code !== 'ENOENT';
     const hasToken = tokenDirectory !== '' && (await access(file).then(() => true, isThere));
-    return channelWith(address, ca === '' ? undefined : { ca }, hasToken ? file : undefined);
+    const channel = channelWith(address, ca === '' ? undefined : { ca }, hasToken ? file : undefined);
+    return hasToken || tokenDirectory === '' ? { channel } : { channel, missingTokenFile: file };
   }
 }
 

@@ -93,6 +93,10 @@ export class ClusterView {
     return this.#options.clusterName;
   }
 
+  get isOverlay(): boolean {
+    return this.#options.remotes.isOverlay === true;
+  }
+
   reports(): readonly RemoteReport[] {
     return this.#options.remotes.reports();
   }
@@ -279,7 +283,7 @@ export class ClusterView {
   }
 
   #mix(own: ServiceSet, { atLeast }: FallbackPolicy, query: ClusterQuery): ServiceSet {
-    const counted = Math.min(own.callable, atLeast) * this.#recoveries.progress(query, atLeast);
+    const counted = Math.min(own.callable, atLeast) * (this.isOverlay ? 1 : this.#recoveries.progress(query, atLeast));
     const reached = this.sources(query).filter(({ gateway }) => gateway === '' || query.viaGateways === true);
     const sets: RemoteSet<Candidate>[] = reached.map((source) => ({ ...source, ...this.#setOf(source, query) }));
     const inputs = [own.set, own.revision, atLeast, counted, ...sets.flatMap(({ isStale, set }) => [set, isStale])];

@@ -40,6 +40,8 @@ export interface RemoteReport extends Omit<wire.RemoteReport, 'services'> {
 
 /** The other clusters. A member follows a service there while somebody reads or listens, and for some minutes more. */
 export interface RemoteSource {
+  /** A developer's member over a shared cluster: falling back is normal, and local instances need no ramp-up. */
+  readonly isOverlay?: boolean;
   /** Undefined: no cluster has this name. Throws RollcallError OVERLOADED if too many services are followed. */
   read(cluster: string, name: RemoteRequest): RemoteService | undefined;
   /** Calls the listener when the result of `read` changes, except for its age. Returns an unsubscribe function. */

@@ -2,7 +2,6 @@ import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { unlistedLimits } from '../../../src/gateway/served-services.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
-import { closedPort } from '../../kit/fixtures/free-ports.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
@@ -65,25 +64,27 @@ describe('a gateway for all services', () => {
   });
 
   it('keeps nothing of made-up names, and starts from its cache', async () => {
+    const lone = await startCluster();
     const cacheDirectory = new Scratch().path;
+    const registry = { servers: [lone.servers], cacheDirectory };
     const { metricsPort, url } = await startGateway(server, {
       ...all,
-      registry: { servers: [server], cacheDirectory },
+      registry,
     });
     for (const name of ['made-up', 'Not%20valid', '*', 'constructor']) {
       expect(await get(`${url}/${name}/`)).toMatch(/^404 /);
     }
-    await register('cached');
+    await lone.must(`register cached --id a --persistent --endpoint main=http://127.0.0.1:${port}`);
     expect(await get(`${url}/cached/`)).toBe('200 /cached');
     const files = (): string[] => readdirSync(cacheDirectory).filter((name) => name.endsWith('.json'));
     await until(() => files().length >= 2, 'cache files');
     expect(files()).toHaveLength(2);
     expect(await get(`http://127.0.0.1:${metricsPort}/metrics`)).not.toContain('made-up');
 
-    const registry = { servers: [`127.0.0.1:${await closedPort()}`], cacheDirectory };
-    const cutOff = await startGateway(server, { ...all, registry }, cluster.clock);
+    await lone.stop();
+    const cutOff = await startGateway(server, { ...all, registry });
     const names = ['cached', ...Array.from({ length: unlistedLimits.lookupsMax }, (_, i) => `unknown-${i}`)];
-    expect(await cluster.clock.advanceDuring(get(`${cutOff.url}/cached/`))).toBe('200 /cached');
+    expect(await get(`${cutOff.url}/cached/`)).toBe('200 /cached');
     const responses = await Promise.all([...names, 'one-more'].map((name) => get(`${cutOff.url}/${name}/`)));
     expect(responses.filter((each) => each.includes('too many'))).toHaveLength(1);
     expect(responses.filter((each) => each.includes('did not return'))).toHaveLength(unlistedLimits.lookupsMax);

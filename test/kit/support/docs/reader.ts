@@ -18,7 +18,8 @@ const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
 /** Commands that go on until Ctrl-C. */
 const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node (?:\S+ 80\d\d|service\.mjs)$)/;
 /** Warnings that a member logs when other tests starve it of CPU. */
-export const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
+export const slownessWarnings =
+  /^\{"level":"warn",.*"msg":"(?:the event loop stood still[a-z ]*|a slow [a-z ]+)"\}\n/gm;
 
 /** Runs a page's commands in a separate directory. Replaces the page's ports, which may be in use, with free ones. */
 export class Reader {
@@ -43,6 +44,10 @@ export class Reader {
     for (const [, client] of page.matchAll(/\w=127\.0\.0\.1:(\d+)/g)) {
       const row = await freePortRange(3);
       for (const i of [0, 1, 2]) reader.#ports.set(`${Number(client) + i}`, `${row + i}`);
+    }
+    // `rollcall dev` takes the three ports after it.
+    for (const [, client = ''] of page.matchAll(/rollcall dev +--port (74\d\d)/g)) {
+      reader.#ports.set(client, `${await freePortRange(4)}`);
     }
     mkdirSync(join(reader.#directory, folder), { recursive: true });
     for (const [i, file] of files.entries()) reader.write(file, texts[i] ?? '');
@@ -70,6 +75,10 @@ export class Reader {
       this.#variables = `${command}; `;
       return;
     }
+    if (command.startsWith('export ROLLCALL_SERVER=')) {
+      this.#variables += `${this.#real(command)}; `;
+      return;
+    }
     const isMember = command.startsWith('rollcall serve ');
     // The wait runs this command. On a busy machine, a second run could meet an election.
     if (this.#membersAreNew && command === 'rollcall status' && output === undefined) return this.#membersServe();
@@ -81,6 +90,11 @@ export class Reader {
       await running.until('it to serve', () => running.output.includes('serves'));
     else if (output !== undefined) await this.#compare(running, output);
     if (!stays.test(command)) await expectSuccess(running);
+  }
+
+  /** Ctrl-C in the terminals whose command contains the text. */
+  async stop(text: string): Promise<void> {
+    await Promise.all(this.#commands.filter(({ line }) => line.includes(text)).map((command) => command.end()));
   }
 
   /** Runs a program to completion. */
