@@ -94,9 +94,16 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
   });
 }
 
-export function withEngine<Result>(config: RegistryConfig, use: (api: DockerApi) => Promise<Result>): Promise<Result> {
+export async function withEngine<Result>(
+  config: RegistryConfig,
+  use: (api: DockerApi) => Promise<Result>,
+): Promise<Result> {
   const http = new RemoteHttp(config);
-  return use(new DockerApi(http)).finally(() => http.close());
+  try {
+    return await use(new DockerApi(http));
+  } finally {
+    await http.close();
+  }
 }
 
 /** Removing an import-only sync must work even if the other registry is shut down or read-only. */

@@ -189,9 +189,8 @@ describe('the status', () => {
 
   it('comes from the inspection, even if a health event is wrong or missing', async () => {
     await lineOf({ health: 'healthy' });
-    const count = updates.length;
     docker.emit('a', 'health_status: unhealthy');
-    await until(() => updates.length > count);
+    await until(() => docker.heard.filter((path) => path === inspectionOfA).length === 2);
     expect(lines()).toEqual([up]);
     docker.set('a', { health: 'unhealthy' });
     await expectLines([up.replace(/up$/, 'down')], relistMs);
@@ -209,6 +208,13 @@ describe('the status', () => {
     await expectLines([up.replace(/up$/, 'draining')]);
     docker.emit('a', 'die');
     await expectLines([]);
+  });
+
+  it('is down from a pause, which needs no inspection', async () => {
+    await lineOf({});
+    docker.faults.set(inspectionOfA, 'hangs');
+    docker.emit('a', 'pause');
+    await expectLines([up.replace(/up$/, 'down')]);
   });
 
   it('ignores a reload, and is up again once the container survives its stop signal or restarts', async () => {

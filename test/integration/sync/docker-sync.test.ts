@@ -5,7 +5,7 @@ import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { copyLeaseOf } from '../../../src/sync/copy-lease.ts';
 import { SyncError } from '../../../src/sync/connector.ts';
-import { Link } from '../../../src/sync/link.ts';
+import { Link, type LinkOptions } from '../../../src/sync/link.ts';
 import { failOnDeadSocket } from '../../../src/sync/registries/docker/dead-socket.ts';
 import { DockerApi } from '../../../src/sync/registries/docker/docker-api.ts';
 import { startCluster, type TestCluster } from '../../kit/cluster/test-cluster.ts';
@@ -29,7 +29,7 @@ beforeEach(async () => {
 });
 
 function startLink(engine: MockDocker = docker, name = 'one') {
-  const [end, own, writes] = [new AbortController(), cluster.client(), vi.fn()];
+  const [end, own, writes] = [new AbortController(), cluster.client(), vi.fn<LinkOptions['onChanged']>()];
   const running = new Link({
     config: registry({ kind: 'docker', url: engine.url }, name),
     client: own,
@@ -41,10 +41,7 @@ function startLink(engine: MockDocker = docker, name = 'one') {
   const stop = (): Promise<void> => (end.abort(), running);
   onTestFinished(stop);
   /** Leaves the lock held. */
-  const crash = async (): Promise<void> => {
-    await own.close();
-    await stop();
-  };
+  const crash = (): Promise<void> => (own.close(), stop());
   return { crash, stop, writes };
 }
 
@@ -182,8 +179,8 @@ it('registers again if its lease ends', async () => {
   docker.set('a');
   const { writes } = startLink();
   await until(() => writes.mock.calls.length === 1);
-  const [{ leaseId = 0 } = {}] = (await client.discover({ service: 'web' })).instances;
-  await client.revokeLease({ leaseId });
+  const [instance] = (await client.discover({ service: 'web' })).instances;
+  await client.revokeLease({ leaseId: instance?.leaseId ?? 0 });
   // Too short for the periodic repair.
   await cluster.clock.advance(ttlMs / 3);
   await expectInstances(['web/a@one']);

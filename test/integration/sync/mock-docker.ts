@@ -44,10 +44,6 @@ export class MockDocker {
     return docker;
   }
 
-  get subscribers(): number {
-    return this.#streams.size;
-  }
-
   async listen(): Promise<void> {
     await once(this.#server.listen(this.path), 'listening');
   }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../base/clock.ts';
 import { untilCalled } from '../../../base/until-called.ts';
 import { pause } from '../../../client/connection/backoff.ts';
@@ -31,7 +32,7 @@ export function networkOwnerOf({ HostConfig }: Container): string | undefined {
 
 /**
  * Keeps the descriptions of the labelled containers current, and of those on which their addresses depend. An event
- * only says what to inspect, except that it withdraws at once: an inspection can take longer than the reuse of an address.
+ * says what to inspect. It also withdraws at once, since an inspection can take longer than the reuse of an address.
  */
 export class ContainerWatch {
   /** The running and paused containers, by id. */
@@ -102,9 +103,10 @@ export class ContainerWatch {
   #take({ Action, Actor: { Attributes, ID }, Type }: DockerEvent): void {
     const id = Type === 'network' ? (Attributes['container'] ?? '') : ID;
     const known = this.containers.get(id);
-    if (known !== undefined && ['kill', 'die', 'disconnect'].includes(Action)) {
+    if (known !== undefined && ['kill', 'die', 'pause', 'disconnect'].includes(Action)) {
       if (Action === 'kill') this.#options.stopSignals.add(known, Attributes['signal'] ?? '');
       else if (Action === 'die') this.containers.delete(id);
+      else if (Action === 'pause') this.containers.set(id, { ...known, State: { ...known.State, Status: 'paused' } });
       else this.containers.set(id, withoutNetwork(known, Attributes['name']));
       this.#changed();
     }
@@ -126,6 +128,7 @@ export class ContainerWatch {
         if (owner !== undefined && !this.containers.has(owner)) await this.#inspect(owner);
       }
       this.#inspections.delete(id);
+      if (isDeepStrictEqual(found, this.containers.get(id))) return;
       if (found === undefined) this.containers.delete(id);
       else this.containers.set(id, found);
       this.#changed();
