@@ -1,0 +1,32 @@
+# A shop whose containers know nothing of Rollcall: only their labels do. See docs/guides/docker.md.
+name: shop
+
+include: [rollcall.yaml]
+
+x-program: &program
+  image: node:22-alpine
+  restart: unless-stopped
+  volumes: ["./shop:/shop:ro"]
+  healthcheck:
+    test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/healthz"]
+    interval: 3s
+
+services:
+  web:
+    <<: *program
+    command: node /shop/web.mjs
+    scale: 2
+    environment:
+      VERSION: ${WEB_VERSION:-1.0.0}
+      STOCK_URL: http://gateway:7404/stock/
+    labels:
+      rollcall.service: web
+      rollcall.port: "8080"
+      rollcall.version: ${WEB_VERSION:-1.0.0}
+
+  stock:
+    <<: *program
+    command: node /shop/stock.mjs
+    labels:
+      rollcall.service: stock
+      rollcall.port: "8080"

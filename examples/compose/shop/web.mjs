@@ -1,0 +1,16 @@
+import { createServer } from 'node:http';
+
+const { STOCK_URL, VERSION } = process.env;
+
+const server = createServer(async (request, response) => {
+  if (request.url === '/healthz') return response.end();
+  try {
+    const stock = await fetch(STOCK_URL, { method: request.method, signal: AbortSignal.timeout(10_000) });
+    response.statusCode = stock.status;
+    response.end(`web ${VERSION}: ${await stock.text()}`);
+  } catch (error) {
+    response.writeHead(502).end(`web ${VERSION}: ${error.message}\n`);
+  }
+}).listen(8080);
+
+process.on('SIGTERM', () => server.close());

@@ -1,0 +1,199 @@
+// Follows docker.md on two real engines. The tests share them and the image, so they run in this order.
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { eventually } from '../../kit/fixtures/waiting.ts';
+import { root } from '../../kit/project/project.ts';
+import { blockStarting, commandsOf } from '../../kit/support/docs/page-blocks.ts';
+import { isInstalled } from '../../kit/support/docs/terminal.ts';
+import { addBaseImages, addClone, block, postDuring, type Responses } from './compose-shop.ts';
+import { startEngine } from './docker-engine.ts';
+import { quoted, Sandbox } from './sandbox.ts';
+
+type OnHost = (script: string) => string;
+
+const isPossible =
+  ['dockerd', 'docker', 'docker-compose', 'iptables', 'wget'].every(isInstalled) && Sandbox.isPossible();
+const timeoutMs = 600_000;
+const served = (version: string): string => `200 web ${version}: 7 in stock`;
+
+let sandbox: Sandbox;
+let seven: OnHost;
+
+async function addHost(name: string, address: string): Promise<OnHost> {
+  const docker = await startEngine(sandbox, name, address);
+  return (script) => `${docker}exec nsenter --net=/run/netns/${name} sh -ec ${quoted(`cd clone\n${script}`)}`;
+}
+
+function expectSoon(script: string, check: (output: string) => void): Promise<void> {
+  return eventually(async () => check(await sandbox.outputOf(script)));
+}
+
+describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
+  beforeAll(async () => {
+    sandbox = await Sandbox.open();
+    await addClone(sandbox);
+    seven = await addHost('seven', '10.0.0.7');
+    await addBaseImages(sandbox, seven);
+  }, timeoutMs);
+  afterAll(() => sandbox.close(), timeoutMs);
+
+  /** The reader's terminal, once it has the folder, the function and the variable of the earlier blocks. */
+  const terminal = (script: string, version = '1.0.0'): string =>
+    seven(`${commandsOf(block('cd examples')).slice(0, -1).join('\n')}
+      ${/^remove_web.*?^}/ms.exec(block('remove_web'))?.[0]}
+      export WEB_VERSION=${version}\n${script}`);
+  const expectCallable = (count: number): Promise<void> =>
+    expectSoon(terminal('rollcall resolve web; rollcall resolve stock'), (output) =>
+      expect(output.match(/:8080$/gm)).toHaveLength(count + 1),
+    );
+
+  it('leads from a clone to the first call in three commands', async () => {
+    expect(commandsOf(block('docker build'))).toHaveLength(3);
+    expect(await sandbox.slowOutputOf(seven(block('docker build')))).toMatch(/^web 1\.0\.0: 7 in stock\n$/m);
+    await expectSoon(seven(block('cd examples')), (status) =>
+      expect(status).toContain('from docker-seven: 3 instances of 2 services, current'),
+    );
+    expect(await sandbox.outputOf(seven('curl --fail --silent --location http://127.0.0.1:7403/'))).toContain('<html');
+  });
+
+  it('says why it leaves out a container, and why it cannot open the socket', async () => {
+    await sandbox.outputOf(terminal('docker compose run --detach --name once web'));
+    await expectSoon(terminal('rollcall sync status'), (status) =>
+      expect(status).toContain('left out web/once: it is from `docker compose run`'),
+    );
+    await sandbox.outputOf(terminal('docker rm --force once'));
+    const unprivileged = sandbox.start(terminal('docker compose run --rm --no-deps -T --user 1000 sync'));
+    expect(await unprivileged.outputAtEnd(1)).toContain("run the sync as root or in the socket's group");
+  });
+
+  it('deploys without losing a call', async () => {
+    const responses = await postDuring(sandbox, seven, () => sandbox.slowOutputOf(terminal(block('remove_web'))));
+    console.log('deployment', responses);
+    expect(Object.keys(responses.counts)).toEqual([served('1.0.0'), served('1.1.0')]);
+    expect(await sandbox.outputOf(terminal('docker compose ps --all --quiet web'))).toMatch(/^(?:\w+\n){2}$/);
+  });
+
+  it('rolls out without losing a call', async () => {
+    const second = sandbox.start(seven(block('while sleep')));
+    cleanUp(() => second.end());
+    const rollOut = () => sandbox.slowOutputOf(terminal(block('rollcall rollout'), '1.1.0'));
+    const responses = await postDuring(sandbox, seven, rollOut);
+    console.log('rollout', responses);
+    expect(Object.keys(responses.counts)).toEqual([served('1.1.0'), served('1.2.0')]);
+    expect(second.output).toContain('web 1.2.0: 7 in stock');
+  });
+
+  /** No call may reach another service. How many fail varies, so this only prints it, for PERFORMANCE.md. */
+  function report(what: string, responses: Responses): void {
+    console.log(what, responses);
+    expect(Object.keys(responses.counts).filter((each) => each.startsWith('200'))).toEqual([served('1.2.0')]);
+  }
+
+  it.each([
+    ['stop', 'start'],
+    ['kill', 'start'],
+    ['pause', 'unpause'],
+  ])('withdraws a container after `docker %s`, five times', async (command, undo) => {
+    const [id = ''] = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).split('\n');
+    const responses = await postDuring(sandbox, seven, async () => {
+      for (let round = 0; round < 5; round++) {
+        await sandbox.outputOf(seven(`docker ${command} ${id}`));
+        await expectCallable(1);
+        await sandbox.outputOf(seven(`docker ${undo} ${id}`));
+        await expectCallable(2);
+      }
+    });
+    report(command, responses);
+  });
+
+  it('gives no call of web to another service that gets its address', async () => {
+    const [id = ''] = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).split('\n');
+    const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
+    const address = (await sandbox.outputOf(seven(`docker inspect --format '${format}' ${id}`))).trim();
+    // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
+    const replace = `docker kill ${id}; docker compose up --detach --wait --no-recreate --scale stock=6 stock`;
+    const responses = await postDuring(sandbox, seven, async () => {
+      await sandbox.outputOf(terminal(replace));
+      await expectSoon(terminal('rollcall resolve stock'), (output) => expect(output).toContain(`${address}:8080`));
+    });
+    report('reused address', responses);
+    await sandbox.outputOf(terminal(`docker compose up --detach --no-recreate stock; docker start ${id}`));
+    await expectCallable(2);
+  });
+
+  it.each([false, true])('serves again after a restart of the engine; live-restore: %s', async (isLive) => {
+    const startOf = () => sandbox.outputOf(terminal('docker inspect --format {{.State.StartedAt}} shop-sync-1'));
+    const before = await startOf();
+    await sandbox.outputOf(`echo '{"live-restore": ${isLive}}' > /run/seven.json; kill -HUP $(cat /run/seven.pid)`);
+    await expectSoon(seven('docker info --format {{.LiveRestoreEnabled}}'), (is) => expect(is).toBe(`${isLive}\n`));
+    const responses = await postDuring(sandbox, seven, async () => {
+      await sandbox.outputOf('kill $(cat /run/seven.pid)');
+      await eventually(async () => expect(await startOf()).not.toBe(before));
+      await expectSoon(terminal('rollcall sync status'), (status) => expect(status).toMatch(/3 instances.*current/));
+      await expectCallable(2);
+      await eventually(() => sandbox.outputOf(seven('curl --fail --silent http://127.0.0.1:7404/web/')));
+    });
+    report(`restart, live-restore: ${isLive}`, responses);
+  });
+
+  it('stops calling a host that is cut off, and keeps the instances of the other', async () => {
+    await sandbox.outputOf(terminal(block('docker compose down')));
+    const eight = await addHost('eight', '10.0.0.8');
+    await sandbox.slowOutputOf(`(${seven('docker save rollcall node:22-alpine')}) | (${eight('docker load')})`);
+
+    const cluster = 'docs/operating/cluster.md';
+    const command = `${process.execPath} ${join(root, 'dist/cli/launcher.cjs')}`;
+    const computer = `rollcall() { ${command} "$@"; }\n`;
+    await sandbox.outputOf(computer + blockStarting(cluster, 'rollcall init'));
+    for (const [index, id] of ['a', 'b', 'c'].entries()) {
+      const onMember = await sandbox.addHost(`member-${id}`, `10.0.0.${index + 1}`);
+      sandbox.start(onMember(`cd rollcall-cluster/${id}; exec ${command} serve --config member.yaml`));
+    }
+    const [logIn = '', status = ''] = commandsOf(blockStarting(cluster, 'set -a; '));
+    const operator = `${computer}${logIn}\n`;
+    await eventually(() => sandbox.outputOf(operator + status));
+    await sandbox.outputOf(`${operator}${block('rollcall role')}cp -r credentials clone/examples/compose/`);
+
+    // The version shows which host has served a call.
+    for (const [onHost, n] of [[seven, 7] as const, [eight, 8] as const]) {
+      const start = block('export MEMBERS').replace('10.0.0.7', `10.0.0.${n}`);
+      expect(await sandbox.slowOutputOf(onHost(`cd examples/compose; export WEB_VERSION=${n}\n${start}`))).toContain(
+        '7 in stock',
+      );
+    }
+    const expectHosts = (hosts: readonly number[]): Promise<void> =>
+      expectSoon(`${operator}rollcall resolve web; rollcall resolve stock`, (output) =>
+        expect(output.match(/^[\d.]+(?=:)/gm)?.sort()).toEqual(
+          hosts.flatMap((n) => Array<string>(3).fill(`10.0.0.${n}`)),
+        ),
+      );
+    const fiftyCalls = seven(
+      'for i in $(seq 50); do curl --silent --data order http://127.0.0.1:7404/web/; done | sort -u',
+    );
+    const [ofSeven, ofEight] = ['web 7: 7 in stock\n', 'web 8: 7 in stock\n'];
+    await expectHosts([7, 8]);
+    await expectSoon(fiftyCalls, (output) => expect(output).toBe(ofSeven + ofEight));
+
+    await sandbox.outputOf(seven('docker kill shop-sync-1; docker start shop-sync-1'));
+    const responses = await postDuring(sandbox, seven, async () => {
+      await sandbox.outputOf('ip link set dev eight down');
+      await expectHosts([7]);
+    });
+    console.log('a host is cut off', responses);
+    expect(await sandbox.outputOf(fiftyCalls)).toBe(ofSeven);
+    // The restart of its sync has not touched the instances of the other host.
+    const history = await sandbox.outputOf(`${operator}rollcall history web`);
+    expect(history.match(/^.*\b(?:expired|deregistered)\b.*$/gm)).toEqual(
+      Array<unknown>(2).fill(expect.stringContaining('@docker-10-0-0-8')),
+    );
+
+    await sandbox.outputOf('ip link set dev eight up');
+    await expectHosts([7, 8]);
+    await expectSoon(fiftyCalls, (output) => expect(output).toBe(ofSeven + ofEight));
+
+    await sandbox.outputOf(eight('docker stop shop-sync-1'));
+    await sandbox.outputOf(`${operator}rollcall sync remove docker-10-0-0-8 --docker`);
+    await expectHosts([7]);
+  });
+});
