@@ -98,7 +98,8 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     const [id = ''] = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).split('\n');
     const responses = await postDuring(sandbox, seven, async () => {
       for (let round = 0; round < 5; round++) {
-        await sandbox.outputOf(seven(`docker ${command} ${id}`));
+        // On a busy machine, the engine sometimes fails to freeze a container.
+        await eventually(() => sandbox.outputOf(seven(`docker ${command} ${id}`)));
         await expectCallable(1);
         await sandbox.outputOf(seven(`docker ${undo} ${id}`));
         await expectCallable(2);
