@@ -715,6 +715,7 @@ export interface ListProblemsResponse {
   readonly lostHosts: readonly LostHost[];
   readonly members: readonly MemberVitals[];
   readonly trend: readonly TrendPoint[];
+  readonly ends: readonly ProblemEnd[];
 }
 
 export function writeListProblemsResponse(writer: WireWriter, message: ListProblemsResponse): void {
@@ -725,6 +726,7 @@ export function writeListProblemsResponse(writer: WireWriter, message: ListProbl
   for (const item of message.lostHosts) { writeLostHost(writer.beginMessage(5), item); writer.endMessage(); }
   for (const item of message.members) { writeMemberVitals(writer.beginMessage(6), item); writer.endMessage(); }
   for (const item of message.trend) { writeTrendPoint(writer.beginMessage(7), item); writer.endMessage(); }
+  for (const item of message.ends) { writeProblemEnd(writer.beginMessage(8), item); writer.endMessage(); }
 }
 
 export interface ListMembersResponse {
@@ -1836,6 +1838,18 @@ export function writeTrendPoint(writer: WireWriter, message: TrendPoint): void {
   writer.uint(3, message.errorsPerMinute);
   writer.uint(4, message.instances);
   writer.uint(5, message.problems);
+}
+
+export interface ProblemEnd {
+  readonly service: string;
+  readonly kind: string;
+  readonly endedMs: number;
+}
+
+export function writeProblemEnd(writer: WireWriter, message: ProblemEnd): void {
+  writer.string(1, message.service);
+  writer.string(2, message.kind);
+  writer.uint(3, Math.ceil(message.endedMs));
 }
 
 export interface Membership {

@@ -7922,6 +7922,9 @@ export namespace rollcall {
             /** ListProblemsResponse trend. */
             trend: rollcall.v1.TrendPoint.$Properties[];
 
+            /** ListProblemsResponse ends. */
+            ends: rollcall.v1.ProblemEnd.$Properties[];
+
             /**
              * Creates a new ListProblemsResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -7975,12 +7978,92 @@ export namespace rollcall {
                 /** ListProblemsResponse trend */
                 trend?: (rollcall.v1.TrendPoint.$Properties[]|null);
 
+                /** ListProblemsResponse ends */
+                ends?: (rollcall.v1.ProblemEnd.$Properties[]|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a ListProblemsResponse. */
             type $Shape = rollcall.v1.ListProblemsResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ProblemEnd.
+         * @deprecated Use rollcall.v1.ProblemEnd.$Properties instead.
+         */
+        interface IProblemEnd extends rollcall.v1.ProblemEnd.$Properties {
+        }
+
+        /** Represents a ProblemEnd. */
+        class ProblemEnd {
+
+            /**
+             * Constructs a new ProblemEnd.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ProblemEnd.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ProblemEnd service. */
+            service: string;
+
+            /** ProblemEnd kind. */
+            kind: string;
+
+            /** ProblemEnd endedMs. */
+            endedMs: number;
+
+            /**
+             * Creates a new ProblemEnd instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ProblemEnd instance
+             */
+            static create(properties: rollcall.v1.ProblemEnd.$Shape): rollcall.v1.ProblemEnd & rollcall.v1.ProblemEnd.$Shape;
+            static create(properties?: rollcall.v1.ProblemEnd.$Properties): rollcall.v1.ProblemEnd;
+
+            /**
+             * Encodes the specified ProblemEnd message. Does not implicitly {@link rollcall.v1.ProblemEnd.verify|verify} messages.
+             * @param message ProblemEnd message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ProblemEnd.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ProblemEnd message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ProblemEnd & rollcall.v1.ProblemEnd.$Shape} ProblemEnd
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ProblemEnd & rollcall.v1.ProblemEnd.$Shape;
+        }
+
+        namespace ProblemEnd {
+
+            /** Properties of a ProblemEnd. */
+            interface $Properties {
+
+                /** ProblemEnd service */
+                service?: (string|null);
+
+                /** ProblemEnd kind */
+                kind?: (string|null);
+
+                /** ProblemEnd endedMs */
+                endedMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ProblemEnd. */
+            type $Shape = rollcall.v1.ProblemEnd.$Properties;
         }
 
         /** ProblemSeverity enum. */

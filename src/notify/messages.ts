@@ -120,9 +120,10 @@ export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: strin
   // A new severity is another alert there, so the former one ends.
   const former = alerts
     .filter((each) => isFiring(each) && each.told !== undefined && isNews(each))
-    .map((each) => ({ ...each, state: 'unlisted' as const }));
-  return [...former, ...alerts].map((alert) => {
-    const { problem, service: target, state, topic } = alert;
+    .map((each): TrackedAlert => ({ ...each, state: 'unlisted' }));
+  return [...former, ...alerts].map((alert, i) => {
+    const { problem, service: target, topic } = alert;
+    const state = i < former.length ? 'replaced' : alert.state;
     const severity = severityOf(alert);
     const { changes, evidence, kind, next, sinceMs, title } = problem;
     const [namespace, service] = target.split('/');

@@ -87,6 +87,8 @@ export interface ProblemsListed {
   readonly lostHosts: readonly LostHost[];
   /** Unix ms; 0: not yet. */
   readonly computedMs: number;
+  /** The last end of each kind in each service, as `namespace/service`; also where another problem stands for it. */
+  readonly ends?: readonly { readonly service: string; readonly kind: string; readonly endedMs: number }[];
   /** The members that responded, with their uptime at `computedMs`. */
   readonly members?: readonly { readonly memberId: string; readonly uptimeMs: number }[];
 }

@@ -30,6 +30,7 @@ export async function listProblems(send: SendOrder, options: ProblemsOptions): P
     services: response.services.map((each) => ({ ...fieldsOf(AffectedService, each), severity: severityOf(each) })),
     lostHosts: response.lostHosts.map((each) => fieldsOf(rollcall.v1.LostHost, each)),
     computedMs: response.computedMs,
+    ends: response.ends.map((each) => fieldsOf(rollcall.v1.ProblemEnd, each)),
     members: response.members.map(({ memberId, uptimeMs }) => ({ memberId: memberId ?? '', uptimeMs: uptimeMs ?? 0 })),
   };
 }

@@ -81,7 +81,7 @@ export function problemsOf(findings: readonly Finding[], nowMs: number = 0): Pro
   const ended = grouped(findings.filter((each) => each.endedMs > 0 && !isPast(each, nowMs))).filter(
     ({ id, key }) => !ids.has(id) && !ids.has(key),
   );
-  const agedOut = new Set(findings.filter(hasAgedOut).map(({ endedMs, target }) => `${target} ${endedMs}`));
+  const agedOut = agedOutOf(findings);
   const breadth = ({ services }: Problem): number => Number(services.length > 1);
   return [
     ...open.sort((a, b) => rank(a.severity) - rank(b.severity) || breadth(b) - breadth(a) || b.sinceMs - a.sinceMs),
@@ -92,6 +92,21 @@ export function problemsOf(findings: readonly Finding[], nowMs: number = 0): Pro
         agedOut: each.affected.some(({ service }) => agedOut.has(`${service} ${each.endedMs}`)),
       })),
   ];
+}
+
+/** As `TARGET END`. What ends in a service together with an aged loss has not recovered either. */
+function agedOutOf(findings: readonly Finding[]): ReadonlySet<string> {
+  return new Set(findings.filter(hasAgedOut).map(({ endedMs, target }) => `${target} ${endedMs}`));
+}
+
+/** Grouping hides some ends, and a notifier needs them all. */
+export function endsOf(findings: readonly Finding[]): ListProblemsResponse['ends'] {
+  const agedOut = agedOutOf(findings);
+  const ends = findings
+    .filter(({ endedMs, target }) => endedMs > 0 && target !== '' && !agedOut.has(`${target} ${endedMs}`))
+    .sort((a, b) => a.endedMs - b.endedMs)
+    .map(({ endedMs, kind, target }) => [`${target} ${kind}`, { service: target, kind, endedMs }] as const);
+  return [...new Map(ends).values()];
 }
 
 /** Only findings that have ended at about the same time can be one problem. */

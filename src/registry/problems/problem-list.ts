@@ -7,11 +7,11 @@ import type { Caller } from '../api/types.ts';
 import type { Access } from '../auth/access.ts';
 import { granteeKey } from '../auth/identity.ts';
 import { type Finding, problemLimits } from './finding.ts';
-import { problemsOf, summaryOf } from './grouping.ts';
+import { endsOf, problemsOf, summaryOf } from './grouping.ts';
 import type { ProblemMonitor } from './monitor.ts';
 import { withSilences } from './silences.ts';
 
-type View = Pick<ListProblemsResponse, 'lostHosts' | 'problems' | 'services'>;
+type View = Pick<ListProblemsResponse, 'ends' | 'lostHosts' | 'problems' | 'services'>;
 type Source = Pick<ProblemMonitor, 'gaps' | 'list'>;
 type Test = (each: Finding) => boolean;
 
@@ -41,7 +41,7 @@ export class ProblemList implements ProblemsApi {
     const { accessRevision, computedMs, members, trend, truncatedNamespaces } = this.#source.list;
     if (access.revision < accessRevision) {
       const gaps = ['this member has not loaded the latest permissions; try another member'];
-      return { problems: [], services: [], lostHosts: [], members: [], trend: [], gaps, computedMs: 0 };
+      return { problems: [], services: [], lostHosts: [], members: [], trend: [], ends: [], gaps, computedMs: 0 };
     }
     const reader = access.enforcement === 'on' ? `${access.revision} ${granteeKey(caller)}` : '';
     const view = this.#view(
@@ -69,7 +69,7 @@ export class ProblemList implements ProblemsApi {
     const cached = views.get(key);
     if (cached !== undefined) return cached;
     const findings = list.findings.filter(includes).map(shown);
-    const view = { problems: problemsOf(findings, list.computedMs), ...summaryOf(findings) };
+    const view = { problems: problemsOf(findings, list.computedMs), ends: endsOf(findings), ...summaryOf(findings) };
     if (views.size < cachedViewsMax) this.#views.set(list, views.set(key, view));
     return view;
   }

@@ -9,12 +9,16 @@ export interface Turnover {
   readonly departures: readonly Departure[];
 }
 
-/** A deployment starts the new instance at most this long before it kills the old one. */
-const overlapMs = 5 * 60_000;
+/** A registered instance. */
+export interface Start {
+  readonly startMs: number;
+  readonly version: string;
+}
+
+/** How long before a loss its successor may start: when it brings another version, and when it does not. */
+const overlapMs = { deployment: 5 * 60_000, restart: 30_000 } as const;
 /** Instances that start this close together are peers, not replacements. */
-const sameStartMs = 60_000;
-/** The same two limits, for a program that is restarted before its lease has expired. */
-export const restart = { overlapMs: 30_000, sameStartMs: 10_000 } as const;
+export const sameStartMs = 10_000;
 /** How long before or after an instance's deregistration its successor starts. */
 const handover = { beforeMs: 30_000, afterMs: 120_000 } as const;
 
@@ -23,18 +27,18 @@ const handover = { beforeMs: 30_000, afterMs: 120_000 } as const;
  * the loss that is nearest in time.
  *
  * @param open The losses that still need a successor.
- * @param startsMs Of the registered instances.
  */
 export function unreplaced(
   open: readonly Recorded<Loss>[],
-  startsMs: readonly number[],
+  starts: readonly Start[],
   turnover: Turnover,
 ): Recorded<Loss>[] {
+  const replaceableFromMs = replaceableFrom(starts);
   const vacancies = [...turnover.departures].sort((a, b) => a.leftMs - b.leftMs);
   const later = [...open].sort((a, b) => replaceableFromMs(b) - replaceableFromMs(a));
   /** In the order of their times. */
   const waiting: Recorded<Loss>[] = [];
-  for (const life of newLives(startsMs, turnover)) {
+  for (const life of newLives(starts, turnover)) {
     for (let next = later.at(-1); next && replaceableFromMs(next) <= life.startMs; next = later.at(-1))
       waiting.splice(countUntil(waiting, next.atMs), 0, ...later.splice(-1));
     const vacancy = vacancies.findIndex((each) => succeeds(life, each));
@@ -61,10 +65,10 @@ function nearest(sorted: readonly Recorded<Loss>[], ms: number): number {
 }
 
 /** In the order of their starts. One that has ended may still have replaced another, as the next run of a job does. */
-function newLives(startsMs: readonly number[], { departures, losses, returns }: Turnover): Departure[] {
+function newLives(starts: readonly Start[], { departures, losses, returns }: Turnover): Departure[] {
   const ofReturns = groupBy(returns, ({ startMs }) => String(startMs));
   return [
-    ...startsMs.map((startMs) => ({ startMs, leftMs: Infinity })),
+    ...starts.map(({ startMs }) => ({ startMs, leftMs: Infinity })),
     ...losses.map(({ atMs, createdMs }) => ({ startMs: createdMs, leftMs: atMs })),
     ...departures,
   ]
@@ -77,11 +81,16 @@ function succeeds(next: Departure, { leftMs, startMs }: Departure): boolean {
   return isNear && next.startMs > startMs && next.leftMs > leftMs;
 }
 
-function replaceableFromMs({ atMs, createdMs, unreplacedMs }: Recorded<Loss>): number {
-  if (unreplacedMs !== undefined) return unreplacedMs + 1;
-  return Math.min(
-    atMs,
-    Math.max(createdMs + sameStartMs, atMs - overlapMs),
-    Math.max(createdMs + restart.sameStartMs, atMs - restart.overlapMs),
-  );
+/** Returns since when a start can replace a loss. An earlier one of the same version has only added capacity. */
+function replaceableFrom(starts: readonly Start[]): (loss: Recorded<Loss>) => number {
+  const newestFirst = starts.toSorted((a, b) => b.startMs - a.startMs);
+  const [newest] = newestFirst;
+  const newestOfOthers = newestFirst.find(({ version }) => version !== newest?.version);
+  return ({ atMs, createdMs, unreplacedMs, version }) => {
+    if (unreplacedMs !== undefined) return unreplacedMs + 1;
+    const other = version === newest?.version ? newestOfOthers : newest;
+    const isDeployment = other !== undefined && other.startMs >= Math.max(createdMs, atMs - overlapMs.deployment);
+    const earliestMs = atMs - (isDeployment ? overlapMs.deployment : overlapMs.restart);
+    return Math.min(atMs, Math.max(createdMs + sameStartMs, earliestMs));
+  };
 }

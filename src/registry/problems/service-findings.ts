@@ -28,7 +28,7 @@ import { errorsText } from './call-texts.ts';
 import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
 import { type Flaps, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
-import { restart, type Turnover, unreplaced } from './replacements.ts';
+import { sameStartMs, type Start, type Turnover, unreplaced } from './replacements.ts';
 import { metadataOf } from './roles.ts';
 import { failsTooOften } from '../call-stats/symptoms.ts';
 
@@ -40,6 +40,8 @@ export interface InspectedService extends Turnover {
   readonly wasRemoved: boolean;
   /** The open finding that the service has expired. It outlasts the records of the single losses. */
   readonly expiry: Finding | undefined;
+  /** The open finding that its instances are down or lost. */
+  readonly outage: Finding | undefined;
   readonly nowMs: number;
 }
 
@@ -63,7 +65,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
   if (guard?.state === 'watching' && guard.steps.length > 0) unserved.delete(guard.version);
   const tally = emptyTally();
   const found: Finding[] = [];
-  const startsMs: number[] = [];
+  const starts: Start[] = [];
   const warming = new Map<Finding, number>();
   let [standbys, maintained, unrouted] = [0, 0, 0];
   yield* visit(state, target, (view) => {
@@ -71,7 +73,8 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
     addTo(tally, health);
     if (health === undefined && isInMaintenance(view)) maintained += 1;
     if (health === 'callable' && isLeftOut(view)) unrouted += 1;
-    if (losses.length > 0) startsMs.push(metaOf(view).createTimeMs);
+    if (losses.length > 0)
+      starts.push({ startMs: metaOf(view).createTimeMs, version: versionAndZoneOf(specOf(view)).version });
     if (health === 'callable' || health === 'drained') {
       if (unserved.size > 0) unserved.delete(versionAndZoneOf(specOf(view)).version);
       if (found.length < problemLimits.findingsMax && hasMark(view, settingsMark)) found.push(rejecting(target, view));
@@ -83,9 +86,9 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
     }
   });
   const oldestMs = warming.size === 0 ? Infinity : yield* oldestCallableMs(service);
-  const endedStartsMs = [...losses.map(({ createdMs }) => createdMs), ...departures.map(({ startMs }) => startMs)];
-  const lastStartMs = [...startsMs, ...endedStartsMs].reduce((a, b) => Math.max(a, b), 0);
-  const gone = losses.length === 0 ? [] : unreplaced(unplannedLosses(service), startsMs, service);
+  const startsMs = [...starts, ...departures].map(({ startMs }) => startMs);
+  const lastStartMs = [...startsMs, ...losses.map(({ createdMs }) => createdMs)].reduce((a, b) => Math.max(a, b), 0);
+  const gone = losses.length === 0 ? [] : unreplaced(unplannedLosses(service), starts, service);
   const lost = gone.map(({ atMs, crash, host, instance, unreplacedMs = 0, version, zone }) =>
     finding('instances-down', {
       target,
@@ -106,7 +109,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
   // Nobody calls the records of Consul nodes.
   const isOfNodes = namesOf(target).service === nodeService;
   const isMajority = !isOfNodes && tally.failing - standbys + lost.length > tally.callable;
-  const withoutOlder = [...warming].flatMap(([each, ms]) => (ms - oldestMs < restart.sameStartMs ? each : []));
+  const withoutOlder = [...warming].flatMap(([each, ms]) => (ms - oldestMs < sameStartMs ? each : []));
   const ofInstances = [...found, ...withoutOlder, ...lost].map(
     (each): Finding => (isMajority && each.kind === 'instances-down' ? { ...each, severity: 'critical' } : each),
   );
@@ -167,7 +170,7 @@ function* oldestCallableMs({ state, target }: InspectedService): Generator<void,
 }
 
 function* ofWhole(
-  { calls, departures, expiry, losses, nowMs, state, target, wasRemoved }: InspectedService,
+  { calls, departures, expiry, losses, nowMs, outage, state, target, wasRemoved }: InspectedService,
   tally: Tally & { readonly maintained: number },
   lost: readonly Loss[],
   reason: string | undefined,
@@ -179,6 +182,7 @@ function* ofWhole(
   const expired = Math.max(lost.length - crashed, missing);
   const ofCalls = calls !== undefined && failsTooOften(calls) ? errorsText(calls) : undefined;
   const removed = lost.filter(({ crash }) => crash === failedCheckReason).length;
+  const unready = registered - callable - down - drained - maintained;
   const counts = Object.entries({
     failing: down,
     crashed: crashed - removed,
@@ -186,7 +190,7 @@ function* ofWhole(
     expired,
     drained,
     'in maintenance': maintained,
-    'starting or stopping': registered - callable - down - drained - maintained,
+    'starting or stopping': unready,
   });
   const states = counts.flatMap(([what, count]) => (count > 0 ? `${count} ${what}` : [])).join(', ');
   const evidence = [states || 'none is registered', down + crashed > 0 && reason, ofCalls].filter(Boolean).join('; ');
@@ -203,12 +207,16 @@ function* ofWhole(
       evidence,
       title: `${name} has lost ${expired} of ${expired + registered} instances to expiry`,
     });
+  } else if (callable === 0 && unready > 0 && outage !== undefined) {
+    // Instances that are still starting have not ended it.
+    yield { ...outage, evidence };
   } else if (callable === 0 && (down + crashed + expired > 0 || ofCalls !== undefined)) {
     yield finding('service-down', {
       target,
       host,
       zone,
-      cause: down + crashed + expired > 0 ? '' : registered === 0 ? 'unregistered' : 'not-callable',
+      cause:
+        ofCalls === undefined || down + crashed + expired > 0 ? '' : registered === 0 ? 'unregistered' : 'not-callable',
       lost: crashed + expired > 0 || expiry !== undefined,
       evidence: down > 0 && ofCalls === undefined && stillServes(calls) ? `${evidence}; ${servingText}` : evidence,
       title: `${name} has no healthy instance`,

@@ -7,7 +7,7 @@ import { serviceTarget } from '../auth/permissions.ts';
 import type { ClusterCalls, ServiceTally } from '../call-stats/recent-calls.ts';
 import { callFindings } from './call-findings.ts';
 import { type CalledService } from './called-service.ts';
-import { type Finding, isSymptom, namesOf, problemLimits, shortened } from './finding.ts';
+import { type Finding, isOutage, isSymptom, namesOf, problemLimits, shortened } from './finding.ts';
 import type { InstanceEvents } from './instance-events.ts';
 import { busyFindings, idleFindings, strayFindings } from './load-findings.ts';
 import { pageMax, withSuspects } from './placement.ts';
@@ -75,6 +75,7 @@ export class ServiceScan {
         departures: departures.get(target)?.[0]?.all ?? [],
         expiry: expiries.get(target),
         wasRemoved: removals.has(target),
+        outage: openBy.get(target)?.find((each) => isOutage(each) && each.cause === ''),
       };
       const own = isDue ? yield* inspectService({ state, target, calls: tally, nowMs, ...recent }) : undefined;
       const found = [...(own?.findings ?? [])];

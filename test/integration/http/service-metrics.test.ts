@@ -34,7 +34,16 @@ async function scrape(found: readonly ServiceCount[], authorization?: string, pr
   };
   const unused = () => expect.fail('nobody requests calls');
   const traffic = { getMap: unused, getCallStats: unused, recentVersions: unused };
-  const list = () => ({ problems, services: [], lostHosts: [], members: [], trend: [], gaps: [], computedMs: 1 });
+  const list = () => ({
+    problems,
+    services: [],
+    lostHosts: [],
+    members: [],
+    trend: [],
+    ends: [],
+    gaps: [],
+    computedMs: 1,
+  });
   const routes = serviceMetricsRoutes({ counts: { of }, problems: { list }, traffic, credentials, clock });
   server = new HttpServer({ routes, clock, onError, quotas: new Quotas() });
   const port = await server.start('127.0.0.1', 0);

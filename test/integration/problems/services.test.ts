@@ -385,3 +385,25 @@ it('keeps a loss while another instance returns and dies again, or is replaced a
   await pass(30);
   expect(down()).toEqual(['web-4']);
 });
+
+it('keeps an outage until an instance is callable, and tells the end of each step of its recovery', async () => {
+  const { list, open, pass, register, skipHours } = await monitoredCluster();
+  await register('web-1 web-2 web-3', {}, 5_000);
+  await register('cart-1', { status: down });
+  await pass(30);
+  await register('cart-1 web-1 web-2 web-3', { status: starting });
+  await pass(30);
+  expect(open().map((each) => each.replace(/:.*/, ''))).toEqual(['service-down', 'service-down']);
+  await register('cart-1 web-1');
+  await register('web-2 web-3', {}, 5_000);
+  await pass(30);
+  skipHours(0.05);
+  await register('web-4');
+  await pass(30);
+  expect(open()).toHaveLength(1);
+  const { computedMs } = list();
+  await register('web-5');
+  await pass(30);
+  expect(open()).toEqual([]);
+  expect(list().ends.filter(({ endedMs }) => endedMs > computedMs)).toMatchObject([{ service: 'default/web' }]);
+});

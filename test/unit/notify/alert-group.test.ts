@@ -135,6 +135,18 @@ it('resolves a problem that was only a warning at its end', () => {
   expect([...pass(60, [rest]), ...pass(600, [ended(rest)])]).toEqual(['resolved service-down web']);
 });
 
+it('resolves a problem whose end another problem hides', () => {
+  const [group, observer] = [new AlertGroup(timing), new Observer({ targets: [], severity: 'warning' }, startMs)];
+  const look = (nowMs: number, fields: Partial<ProblemsListed>): void => {
+    const list = { problems: [], gaps: [], computedMs: nowMs, services: [], lostHosts: [], ...fields };
+    group.observe(observer.observe(list, nowMs), nowMs);
+  };
+  look(startMs, { problems: [web] });
+  group.sent(startMs);
+  look(startMs + 60_000, { ends: [{ service: 'default/web', kind: 'instances-down', endedMs: startMs + 1 }] });
+  expect(group.alerts).toMatchObject([{ state: 'resolved' }]);
+});
+
 it('filters by service and severity, and says when a problem is no longer critical', () => {
   const { pass } = notifier({ targets: ['default/cart'], severity: 'critical' });
   expect(

@@ -26,7 +26,25 @@ it('lists as many losses as the service lacks, however faults and planned work m
         else losses.push({ target: 'default/web', atMs, createdMs: 1, crash: '', ...place });
       }
       const lacking = events.filter(({ fate }) => fate === 'lost');
-      expect(unreplaced(losses, startsMs, { losses, departures, returns })).toHaveLength(lacking.length);
+      expect(
+        unreplaced(
+          losses,
+          startsMs.map((ms) => ({ startMs: ms, version: '' })),
+          { losses, departures, returns },
+        ),
+      ).toHaveLength(lacking.length);
     }),
   );
+});
+
+it.each([
+  { version: 'v1', aheadS: 20, listed: 0 },
+  { version: 'v1', aheadS: 60, listed: 1 },
+  { version: 'v2', aheadS: 200, listed: 0 },
+  { version: 'v2', aheadS: 400, listed: 1 },
+])('a start of $version, $aheadS s before a loss of v1, leaves $listed listed', ({ aheadS, listed, version }) => {
+  const place = { instance: 'old', host: '', version: 'v1', zone: '' };
+  const losses = [{ target: 'default/web', atMs: startMs, createdMs: 1, crash: '', ...place }];
+  const starts = [{ startMs: startMs - aheadS * 1_000, version }];
+  expect(unreplaced(losses, starts, { losses, departures: [], returns: [] })).toHaveLength(listed);
 });

@@ -30,6 +30,7 @@ export class ClusterDouble {
               lostHosts: [],
               members: [],
               trend: [],
+              ends: [],
               computedMs: 1,
             }),
           },

@@ -5,7 +5,16 @@ import type { ServingProcess } from '../../simulator/wire/serving-process.ts';
 import type { VirtualNetwork } from './virtual-network.ts';
 
 const tickMs = 5;
-const noProblems = { problems: [], services: [], lostHosts: [], members: [], trend: [], gaps: [], computedMs: 0 };
+const noProblems = {
+  problems: [],
+  services: [],
+  lostHosts: [],
+  members: [],
+  trend: [],
+  ends: [],
+  gaps: [],
+  computedMs: 0,
+};
 
 /** Real members that serve the gRPC API on a virtual network. */
 export class VirtualCluster {
