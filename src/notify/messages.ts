@@ -136,7 +136,8 @@ export function alertmanagerBody(alerts: readonly TrackedAlert[], cluster: strin
         kind,
         state,
       },
-      startsAt: new Date(Math.min(sinceMs, nowMs - skewMs)).toISOString(),
+      // For an earlier start, it would skip its `group_wait`, and send the first alerts of this request on their own.
+      startsAt: new Date(isFiring(alert) && isNews(alert) ? nowMs : Math.min(sinceMs, nowMs - skewMs)).toISOString(),
       endsAt: new Date(isFiring(alert) ? nowMs + alertKeptMs : nowMs - skewMs).toISOString(),
     };
   });

@@ -185,3 +185,13 @@ it('keeps text as text, and a message short', () => {
   expect(JSON.stringify(message && slackBody(message))).not.toMatch(/[<>]|& |@here|u001b/);
   expect(JSON.stringify(alertmanagerBody(alerts, 'prod', startMs))).not.toMatch(/<!|<h|@here/);
 });
+
+it('lets Alertmanager wait for a whole group, and ends the alert of a former severity there', () => {
+  const nowMs = startMs + 600_000;
+  const alert = { service: 'default/web', topic: 'failed', severity: 'critical', state: 'open', seenMs: 0 } as const;
+  const raised = { ...alert, problem: { ...web, changes: [] }, told: { title: '', severity: 'warning' } } as const;
+  expect(alertmanagerBody([raised], 'prod', nowMs)).toMatchObject([
+    { labels: { severity: 'warning' }, annotations: { state: 'replaced' } },
+    { labels: { severity: 'critical' }, startsAt: new Date(nowMs).toISOString() },
+  ]);
+});
