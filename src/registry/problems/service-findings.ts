@@ -215,8 +215,7 @@ function* ofWhole(
       target,
       host,
       zone,
-      cause:
-        ofCalls === undefined || down + crashed + expired > 0 ? '' : registered === 0 ? 'unregistered' : 'not-callable',
+      cause: down + crashed + expired > 0 ? '' : registered === 0 ? 'unregistered' : 'not-callable',
       lost: crashed + expired > 0 || expiry !== undefined,
       evidence: down > 0 && ofCalls === undefined && stillServes(calls) ? `${evidence}; ${servingText}` : evidence,
       title: `${name} has no healthy instance`,
@@ -233,6 +232,16 @@ function* ofWhole(
   } else if (registered === 0 && wasRemoved) {
     yield finding('service-removed', { target, evidence, title: `the last instance of ${name} was deregistered` });
   }
+  yield* ofHeldBack(target, { ...tally, missing }, evidence);
+}
+
+/** Instances that are kept out of rotation, or in it, on purpose. */
+function* ofHeldBack(
+  target: string,
+  { callable, drained, maintained, missing, registered }: Tally & Readonly<Record<'maintained' | 'missing', number>>,
+  evidence: string,
+): Generator<Finding> {
+  const name = shortName(target);
   if (100 * (drained + maintained) > thresholds.drainedPercent * registered) {
     const title = `${drained > 0 ? 'drains leave' : 'maintenance leaves'} ${name} ${callable} of ${counted(registered, 'instance')}`;
     // Callers of Consul's API do not report that they have found nothing.

@@ -393,7 +393,11 @@ it('keeps an outage until an instance is callable, and tells the end of each ste
   await pass(30);
   await register('cart-1 web-1 web-2 web-3', { status: starting });
   await pass(30);
-  expect(open().map((each) => each.replace(/:.*/, ''))).toEqual(['service-down', 'service-down']);
+  expect(
+    open()
+      .map((each) => each.replace(/:.*/, ''))
+      .sort(),
+  ).toEqual(['mass-expiry', 'service-down']);
   await register('cart-1 web-1');
   await register('web-2 web-3', {}, 5_000);
   await pass(30);
