@@ -92,7 +92,7 @@ export class AlertGroup {
   /** For an alert that the list lacks. Only a member's word resolves it, and only a complete list can omit it. */
   #stateOf(alert: TrackedAlert, { completeSinceMs, computedMs, endedMs }: Observation): TrackedAlert['state'] {
     const { problem, seenMs, state, told } = alert;
-    if (state === 'silenced') return state;
+    if (state === 'silenced' || state === 'resolved') return state;
     const endMs = endedMs.get(subjectOf(alert)) ?? 0;
     const hasEnded = endMs > seenMs;
     const goneMs = computedMs - (hasEnded ? endMs : Math.max(seenMs, completeSinceMs));

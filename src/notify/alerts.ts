@@ -69,13 +69,13 @@ export class Observer {
     const [present, endedMs] = [new Map<string, Sighting>(), new Map<string, number>()];
     const end = (subject: string, ms: number): unknown => endedMs.set(subject, Math.max(ms, endedMs.get(subject) ?? 0));
     for (const each of ends) end(subjectOf({ service: each.service, topic: topicOf(each.kind) }), each.endedMs);
-    // Ended problems add those of the cluster, and are all that members before 0.3.0 send.
     for (const problem of problems.filter(({ agedOut }) => !agedOut)) {
       for (const each of sightingsOf(problem, this.#filter)) {
         const subject = subjectOf(each);
         const known = present.get(subject);
-        if (problem.endedMs > 0) end(subject, problem.endedMs);
-        else if (known === undefined || rankOf(each) < rankOf(known)) present.set(subject, each);
+        if (problem.endedMs === 0 && (known === undefined || rankOf(each) < rankOf(known))) present.set(subject, each);
+        // `ends` has none of the cluster, and members before 0.3.0 send none.
+        if (problem.endedMs > 0 && (each.service === '' || ends.length === 0)) end(subject, problem.endedMs);
       }
     }
     const note = (kind: Trouble, trouble: Texts | false): void => {

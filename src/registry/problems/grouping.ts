@@ -4,6 +4,7 @@ import { counted, listText } from '../../base/text/quantities.ts';
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { severities } from '../../domain/problems/kind-description.ts';
 import type { ProblemKind } from '../../domain/problems/kinds.ts';
+import { topicOf } from '../../domain/problems/symptom-kinds.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
 import { unmatchedTitle } from './call-texts.ts';
@@ -102,8 +103,13 @@ function agedOutOf(findings: readonly Finding[]): ReadonlySet<string> {
 /** Grouping hides some ends, and a notifier needs them all. */
 export function endsOf(findings: readonly Finding[]): ListProblemsResponse['ends'] {
   const agedOut = agedOutOf(findings);
+  const troubleOf = ({ kind, target }: Finding): string => `${target} ${topicOf(kind)}`;
+  const open = new Set(
+    findings.filter(({ endedMs, severity }) => endedMs === 0 && severity !== 'notice').map(troubleOf),
+  );
   const ends = findings
     .filter(({ endedMs, target }) => endedMs > 0 && target !== '' && !agedOut.has(`${target} ${endedMs}`))
+    .filter((each) => !open.has(troubleOf(each)))
     .sort((a, b) => a.endedMs - b.endedMs)
     .map(({ endedMs, kind, target }) => [`${target} ${kind}`, { service: target, kind, endedMs }] as const);
   return [...new Map(ends).values()];

@@ -2,7 +2,14 @@ import type { Clock } from '../../base/clock.ts';
 import { groupBy } from '../../base/group-by.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
-import { isOffered, metaOf, socketsOf, specOf } from '../../core/state-machine/codecs/view-codec.ts';
+import {
+  isOffered,
+  metaOf,
+  socketsOf,
+  specOf,
+  statusOf,
+  versionAndZoneOf,
+} from '../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
 import { isCrash, isFromRun } from '../../domain/released-texts.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
@@ -16,6 +23,8 @@ export interface Loss extends Place {
   readonly createdMs: number;
   /** How its program has ended; '': its lease has expired. */
   readonly crash: string;
+  /** It had not become ready, so its loss only prolongs an outage. */
+  readonly wasStarting?: boolean;
   /** Instances that had started by then have not replaced it. */
   readonly unreplacedMs?: number;
 }
@@ -32,6 +41,7 @@ export interface Flaps {
 }
 
 export interface Departure {
+  readonly version: string;
   readonly startMs: number;
   readonly leftMs: number;
 }
@@ -41,6 +51,7 @@ export type Recorded<Value> = Value & { readonly target: string; readonly atMs: 
 /** A member that is further behind is replaying old changes. */
 const currentMsMax = 10_000;
 const departuresMax = 20;
+export const statusStarting = 1;
 
 /** Records that are forgotten after some time. Each namespace has its own limit. */
 class Recent<Value> {
@@ -160,6 +171,7 @@ export class InstanceEvents {
     if (mishap !== undefined) this.#flapped(name, mishapTexts[mishap], nowMs);
     if (event.kind === 'put') return;
     const { createTimeMs: createdMs, leaseId } = metaOf(before);
+    const wasStarting = statusOf(specOf(before)) === statusStarting;
     if (event.cause !== 'lease-expired' && !isCrash(event.reason)) {
       const service = { ...name, id: '' };
       if (leaseId === 0 || nowMs - createdMs > thresholds.longLivedMs) this.removals.set(service, nowMs, () => ({}));
@@ -170,15 +182,16 @@ export class InstanceEvents {
           : 'it has deregistered soon after its start';
         this.#flapped(name, how, nowMs, { left: placeOf(before) });
       }
-      if (judgedStateOf(before) === 'failing') return;
+      if (wasStarting || judgedStateOf(before) === 'failing') return;
+      const { version } = versionAndZoneOf(specOf(before));
       this.departures.set(service, nowMs, (known) => ({
-        all: [{ startMs: createdMs, leftMs: nowMs }, ...(known?.all ?? [])]
+        all: [{ version, startMs: createdMs, leftMs: nowMs }, ...(known?.all ?? [])]
           .sort((a, b) => b.startMs - a.startMs)
           .slice(0, departuresMax),
       }));
-    } else if (isOffered(before) || judgedStateOf(before) === 'failing') {
+    } else if (wasStarting || isOffered(before) || judgedStateOf(before) === 'failing') {
       const crash = isCrash(event.reason) ? event.reason : '';
-      this.losses.set(name, nowMs, () => ({ createdMs, crash, ...placeOf(before) }));
+      this.losses.set(name, nowMs, () => ({ createdMs, crash, wasStarting, ...placeOf(before) }));
     }
   }
 

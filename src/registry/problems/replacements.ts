@@ -33,12 +33,17 @@ export function unreplaced(
   starts: readonly Start[],
   turnover: Turnover,
 ): Recorded<Loss>[] {
-  const replaceableFromMs = replaceableFrom(starts);
-  const vacancies = [...turnover.departures].sort((a, b) => a.leftMs - b.leftMs);
+  const lives = newLives(starts, turnover);
+  const replaceableFromMs = replaceableFrom(lives);
+  // An instance that had left before any loss was probably not needed.
+  const firstLossMs = turnover.losses.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
+  const vacancies = turnover.departures
+    .filter(({ leftMs }) => leftMs >= firstLossMs)
+    .sort((a, b) => a.leftMs - b.leftMs);
   const later = [...open].sort((a, b) => replaceableFromMs(b) - replaceableFromMs(a));
   /** In the order of their times. */
   const waiting: Recorded<Loss>[] = [];
-  for (const life of newLives(starts, turnover)) {
+  for (const life of lives) {
     for (let next = later.at(-1); next && replaceableFromMs(next) <= life.startMs; next = later.at(-1))
       waiting.splice(countUntil(waiting, next.atMs), 0, ...later.splice(-1));
     const vacancy = vacancies.findIndex((each) => succeeds(life, each));
@@ -68,8 +73,8 @@ function nearest(sorted: readonly Recorded<Loss>[], ms: number): number {
 function newLives(starts: readonly Start[], { departures, losses, returns }: Turnover): Departure[] {
   const ofReturns = groupBy(returns, ({ startMs }) => String(startMs));
   return [
-    ...starts.map(({ startMs }) => ({ startMs, leftMs: Infinity })),
-    ...losses.map(({ atMs, createdMs }) => ({ startMs: createdMs, leftMs: atMs })),
+    ...starts.map((each) => ({ leftMs: Infinity, ...each })),
+    ...losses.map(({ atMs, createdMs, version }) => ({ version, startMs: createdMs, leftMs: atMs })),
     ...departures,
   ]
     .filter(({ startMs }) => ofReturns.get(String(startMs))?.pop() === undefined)
@@ -82,8 +87,8 @@ function succeeds(next: Departure, { leftMs, startMs }: Departure): boolean {
 }
 
 /** Returns since when a start can replace a loss. An earlier one of the same version has only added capacity. */
-function replaceableFrom(starts: readonly Start[]): (loss: Recorded<Loss>) => number {
-  const newestFirst = starts.toSorted((a, b) => b.startMs - a.startMs);
+function replaceableFrom(lives: readonly Start[]): (loss: Recorded<Loss>) => number {
+  const newestFirst = lives.toReversed();
   const [newest] = newestFirst;
   const newestOfOthers = newestFirst.find(({ version }) => version !== newest?.version);
   return ({ atMs, createdMs, unreplacedMs, version }) => {

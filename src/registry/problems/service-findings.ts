@@ -26,7 +26,7 @@ import { judgedStateOf } from '../health/mishaps.ts';
 import { mergedContext, type ServiceTally } from '../call-stats/recent-calls.ts';
 import { errorsText } from './call-texts.ts';
 import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
-import { type Flaps, type Loss, type Recorded } from './instance-events.ts';
+import { type Flaps, type Loss, type Recorded, statusStarting } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
 import { sameStartMs, type Start, type Turnover, unreplaced } from './replacements.ts';
 import { metadataOf } from './roles.ts';
@@ -52,7 +52,6 @@ export interface Inspection {
 }
 
 const servingText = 'calls to it still succeed, as with fail-open, so the check may be wrong';
-const statusStarting = 1;
 const consulField = 13;
 
 export function* inspectService(service: InspectedService): Generator<void, Inspection> {

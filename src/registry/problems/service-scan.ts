@@ -68,14 +68,15 @@ export class ServiceScan {
       const tally = calls.get(target);
       const isDue = isChanged || due.has(target);
       if ((!isDue && tally === undefined) || !collected.accepts(target)) continue;
+      const outage = openBy.get(target)?.find((each) => isOutage(each) && each.cause === '');
       const recent = {
-        losses: losses.get(target) ?? [],
+        losses: losses.get(target)?.filter(({ wasStarting }) => !wasStarting || outage) ?? [],
         returns: returns.get(target) ?? [],
         flaps: flaps.get(target) ?? [],
         departures: departures.get(target)?.[0]?.all ?? [],
         expiry: expiries.get(target),
         wasRemoved: removals.has(target),
-        outage: openBy.get(target)?.find((each) => isOutage(each) && each.cause === ''),
+        outage,
       };
       const own = isDue ? yield* inspectService({ state, target, calls: tally, nowMs, ...recent }) : undefined;
       const found = [...(own?.findings ?? [])];

@@ -411,3 +411,18 @@ it('keeps an outage until an instance is callable, and tells the end of each ste
   expect(open()).toEqual([]);
   expect(list().ends.filter(({ endedMs }) => endedMs > computedMs)).toMatchObject([{ service: 'default/web' }]);
 });
+
+it('keeps an outage while its successors die or leave before they are ready', async () => {
+  const { call, list, open, pass, register } = await monitoredCluster();
+  await register('web-3', { status: down });
+  await register('cart-1', {}, 5_000);
+  await register('pay-4');
+  await pass(30);
+  await register('web-3 pay-5', { status: starting }, 20_000);
+  await register('cart-2', { status: starting });
+  await pass(10);
+  await call('Deregister', { key: { service: 'cart', id: 'cart-2' } });
+  await pass(60);
+  expect(open().sort()).toEqual(['cart', 'web'].map((name) => `service-down: ${name} has no healthy instance`));
+  expect(list().ends).toEqual([]);
+});

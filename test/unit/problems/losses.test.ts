@@ -125,7 +125,9 @@ it("a restart of a lost instance's peer replaces nothing", () => {
   registry.lose('web-4');
   registry.pass(200);
   const nowMs = registry.clock.wallMs();
-  registry.events.departures.set({ ...web, id: '' }, nowMs, () => ({ all: [{ startMs: 1, leftMs: nowMs }] }));
+  registry.events.departures.set({ ...web, id: '' }, nowMs, () => ({
+    all: [{ version: 'v1', startMs: 1, leftMs: nowMs }],
+  }));
   registry.register('web-1');
   expect(registry.pass(20)).toMatchObject([{ kind: 'instances-down', instances: 1 }]);
   registry.register('web-5');
@@ -151,7 +153,9 @@ it('a new instance that has crashed is not the successor of a restarted peer', (
   registry.lose('web-3', 'its command exited with 1', registry.clock.wallMs() - 3_000);
   registry.pass(15);
   const nowMs = registry.clock.wallMs();
-  registry.events.departures.set({ ...web, id: '' }, nowMs, () => ({ all: [{ startMs: 1, leftMs: nowMs }] }));
+  registry.events.departures.set({ ...web, id: '' }, nowMs, () => ({
+    all: [{ version: 'v1', startMs: 1, leftMs: nowMs }],
+  }));
   registry.register('web-1');
   expect(registry.pass(20)).toMatchObject([{ kind: 'instances-down', instances: 1 }]);
 });

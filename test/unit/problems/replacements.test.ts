@@ -16,16 +16,18 @@ it('lists as many losses as the service lacks, however faults and planned work m
     fc.property(fc.array(event, { maxLength: 12 }), (events) => {
       const [losses, departures, returns, startsMs]: [Recorded<Loss>[], Departure[], { startMs: number }[], number[]] =
         [[], [], [], []];
-      for (const [i, { atS, delayS, fate }] of events.entries()) {
+      // What leaves before the first loss counts as not needed.
+      const all = [{ fate: 'lost', atS: -60, delayS: 1 }, ...events];
+      for (const [i, { atS, delayS, fate }] of all.entries()) {
         const atMs = startMs + atS * 1_000 + i;
         const nextMs = atMs + (fate.endsWith('ahead') ? -delayS : delayS) * 1_000;
         const place = { instance: `i${i}`, host: '', version: '', zone: '' };
         if (fate !== 'lost') startsMs.push(nextMs);
         if (fate === 'returns') returns.push({ startMs: nextMs });
-        else if (fate.startsWith('restarted')) departures.push({ startMs: 1, leftMs: atMs });
+        else if (fate.startsWith('restarted')) departures.push({ version: '', startMs: 1, leftMs: atMs });
         else losses.push({ target: 'default/web', atMs, createdMs: 1, crash: '', ...place });
       }
-      const lacking = events.filter(({ fate }) => fate === 'lost');
+      const lacking = all.filter(({ fate }) => fate === 'lost');
       expect(
         unreplaced(
           losses,
@@ -47,4 +49,15 @@ it.each([
   const losses = [{ target: 'default/web', atMs: startMs, createdMs: 1, crash: '', ...place }];
   const starts = [{ startMs: startMs - aheadS * 1_000, version }];
   expect(unreplaced(losses, starts, { losses, departures: [], returns: [] })).toHaveLength(listed);
+});
+
+it('a deployment stays a replacement after its version has left, and a scale-down takes no later one', () => {
+  const place = { instance: 'old', host: '', version: 'v1', zone: '' };
+  const losses = [{ target: 'default/web', atMs: startMs, createdMs: 1, crash: '', ...place }];
+  const left = { version: 'v2', startMs: startMs - 50_000, leftMs: startMs + 60_000 };
+  expect(unreplaced(losses, [], { losses, departures: [left], returns: [] })).toEqual([]);
+  const departures = [{ version: 'v1', startMs: 1, leftMs: startMs - 20_000 }];
+  expect(
+    unreplaced(losses, [{ version: 'v1', startMs: startMs + 5_000 }], { losses, departures, returns: [] }),
+  ).toEqual([]);
 });
