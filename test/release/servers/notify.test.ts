@@ -64,7 +64,7 @@ async function startAlertmanager({ scratch }: TestCluster) {
 }
 
 /** Starts an instance of each service, on a host whose name begins with its zone. The result ends their renewals. */
-async function startHost(cluster: TestCluster, host: string): Promise<() => void> {
+async function startHost(cluster: TestCluster, host: string, status = 'UP'): Promise<() => void> {
   const post = async (path: string, body: object): Promise<{ leaseId: string }> => {
     const member = cluster.members.find(({ id }) => cluster.isRunning(id));
     const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
@@ -79,7 +79,13 @@ async function startHost(cluster: TestCluster, host: string): Promise<() => void
   await Promise.all(
     services.map((service, i) => {
       const endpoints = [{ name: 'main', protocol: 'http', address: `${host}.test`, port: 8_000 + i }];
-      const instance = { service, id: host, endpoints, locality: { zone: host[0] } };
+      const instance = {
+        service,
+        id: host,
+        endpoints,
+        locality: { zone: host[0] },
+        status: `INSTANCE_STATUS_${status}`,
+      };
       return eventually(() => post('registry/register', { instance, leaseId }));
     }),
   );
@@ -131,7 +137,7 @@ it('a dead zone is one message, its end another, and a dead cluster a third', { 
   await expectTotal(1);
 
   // A new host replaces one of the two, which leaves a problem of the other.
-  const killReplacement = await startHost(cluster, 'c1');
+  await startHosts('c1');
   await listed(/^warning: host b\d.test: 50 instances/m);
   await expectTotal(1);
 
@@ -145,7 +151,8 @@ it('a dead zone is one message, its end another, and a dead cluster a third', { 
   expect(lastAlerts()).toEqual(all('resolved'));
 
   // A problem is open when the members die, so that there is something to call resolved by mistake.
-  killReplacement();
+  // A third loss would be a crash loop, if it came within five minutes of the first start.
+  await startHost(cluster, 'd1', 'DOWN');
   await expectTotal(3);
   await Promise.all(cluster.members.map(({ id }) => cluster.kill(id, 'SIGKILL')));
   await expectTotal(4);
