@@ -18,6 +18,7 @@ import { namingCommands } from './output/names.ts';
 import { checkWindows } from './windows.ts';
 
 const versionFlag = '--version';
+const helpHint = 'add --help to see how the command works, with examples';
 
 /** Columns of the help, independent of the terminal. */
 const helpColumns = 80;
@@ -149,7 +150,13 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
         throw new CliError(exitCodes.usage, `${action.name()} takes no command after --`, hint);
       }
       checkWindows(action, command !== undefined);
-      if (action.parent === program && servers.has(action.name()) && isOnCommandLine(action, 'context')) {
+      const isPlainGateway = action.name() === 'gateway' && action.getOptionValue('config') === undefined;
+      if (
+        action.parent === program &&
+        servers.has(action.name()) &&
+        !isPlainGateway &&
+        isOnCommandLine(action, 'context')
+      ) {
         const hint = `remove it; \`rollcall ${action.name()} --help\` says how it finds its cluster`;
         throw new CliError(exitCodes.usage, `--context does not apply to ${action.name()}`, hint, { field: 'context' });
       }
@@ -185,7 +192,9 @@ function checkRequiredLast(program: Command): void {
     const missing = action.options.find(
       (option) => required.includes(option) && action.getOptionValue(option.attributeName()) === undefined,
     );
-    if (missing !== undefined) action.error(`error: required option '${missing.flags}' not specified`);
+    if (missing === undefined) return;
+    const message = `required option '${missing.flags}' not specified`;
+    throw new CliError(exitCodes.usage, message, helpHint, { field: missing.name() });
   });
 }
 
@@ -291,10 +300,7 @@ function explained(error: unknown, { takesStale, dashed, instead }: Circumstance
     // Commander's guess, such as `agent` for `get`, would contradict the hint.
     if (instead !== undefined && dashed === undefined)
       return new CliError(exitCodes.usage, message.replace(/\n.*/s, ''), instead, { field });
-    const hint =
-      dashed === undefined
-        ? 'add --help to see how the command works, with examples'
-        : `put -- before the command, as in \`${dashed}\``;
+    const hint = dashed === undefined ? helpHint : `put -- before the command, as in \`${dashed}\``;
     return new CliError(exitCodes.usage, message, hint, { field });
   }
   const fileError = fileErrorOf(error);

@@ -2,11 +2,14 @@ import { isIPv4 } from 'node:net';
 import { must } from '../../base/assert.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
 
+export const notAnAddress = 'not an IP address';
+const loopback = 'loopback address';
+
 /** Human-readable reason why an address may not be health-checked. */
 export type TargetProblem =
-  | 'not an IP address'
+  | typeof notAnAddress
   | 'unspecified address'
-  | 'loopback address'
+  | typeof loopback
   | 'link-local address'
   | 'multicast address'
   | 'broadcast address'
@@ -47,7 +50,7 @@ const ranges: readonly (readonly [Network, TargetProblem | undefined])[] = [
     'fd00:a9fe:a9fe::1', // Akamai
   ]),
   ...within('unspecified address', ['0.0.0.0/8', '::']),
-  ...within('loopback address', ['127.0.0.0/8', '::1']),
+  ...within(loopback, ['127.0.0.0/8', '::1']),
   ...within('link-local address', ['169.254.0.0/16', 'fe80::/10']),
   ...within('multicast address', ['224.0.0.0/4', 'ff00::/8']),
   ...within('broadcast address', ['255.255.255.255']),
@@ -68,12 +71,12 @@ function within(problem: TargetProblem | undefined, networks: readonly string[])
  */
 export function targetProblem(address: string, port: number, rules: TargetRules): TargetProblem | undefined {
   const words = wordsOf(address);
-  if (words === undefined) return 'not an IP address';
+  if (words === undefined) return notAnAddress;
   const [, problem] = must(
     ranges.find(([network]) => covers(network, words)),
     'range',
   );
-  if (problem !== undefined && !(problem === 'loopback address' && rules.allowsLoopback)) return problem;
+  if (problem !== undefined && !(problem === loopback && rules.allowsLoopback)) return problem;
   if (rules.listening.some((one) => one.port === port && isSame(wordsOf(one.address), words)))
     return 'port of a member';
   if (rules.networks.length === 0 || rules.networks.some((network) => covers(network, words))) return undefined;

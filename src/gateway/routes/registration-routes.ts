@@ -6,7 +6,7 @@ import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
-import { targetProblem } from '../../daemon/net/targets.ts';
+import { notAnAddress, targetProblem } from '../../daemon/net/targets.ts';
 import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
 import { FormFields, parametersOf, shown } from './form-fields.ts';
 import type { PlainResponse, PlainCall } from '../listener/gateway-server.ts';
@@ -181,7 +181,7 @@ function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly ho
   // Only callers on the gateway's own machine may register loopback addresses.
   const allowsLoopback = caller !== undefined && isLoopback(caller);
   const problem = targetProblem(found.host, found.port, { listening: [], allowsLoopback, networks: [] });
-  if (problem === 'not an IP address') return reject('write the IP address: a name could lead anywhere later');
+  if (problem === notAnAddress) return reject('write the IP address: a name could lead anywhere later');
   if (problem !== undefined) return reject(`the gateway does not call it: ${problem}`);
   return found;
 }

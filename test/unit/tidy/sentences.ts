@@ -20,6 +20,7 @@ const readers = [
 const twoWords = '[a-z]{2} [a-z]{2}';
 const search = new RegExp(
   `\\.(?:includes|startsWith|endsWith|indexOf)\\(\\s*['"\`][^'"\`\\n]*${twoWords}|` +
+    `(?:[!=]==|case) '[^'\\n]*${twoWords}|` +
     `/[^/\\n]*${twoWords}[^\\n]*/[a-z]*\\.(?:test|exec)\\(`,
   'g',
 );

@@ -1,7 +1,7 @@
 import { must } from '../../../base/assert.ts';
 import { invalidField } from '../../../domain/errors.ts';
 import { isHeaderName, isHeaderValue, isMethod, isOwnHeader, isVisible } from '../../health/request-text.ts';
-import { targetProblem } from '../../../daemon/net/targets.ts';
+import { notAnAddress, targetProblem } from '../../../daemon/net/targets.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkAddress,
@@ -111,7 +111,7 @@ function targetOf(endpoints: SpecValues['endpoints'], { endpoint: name, port }: 
 function checkTarget({ address, place, port }: Target, path: string): void {
   const rules = { listening: [], allowsLoopback: true, networks: [] };
   const problem = targetProblem(address, port, rules);
-  if (problem === undefined || problem === 'not an IP address') return;
+  if (problem === undefined || problem === notAnAddress) return;
   const field = joinPath(path, `endpoints[${place}].address`);
   throw invalidField(field, `is ${quoted(address)} (${problem}), which members do not check; leave out the check`);
 }
