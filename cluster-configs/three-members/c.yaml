@@ -154,6 +154,9 @@ dns:
   # The name servers that resolve registered host names for DNS and xDS, by IP address, such as ["10.0.0.2:53"]. Empty:
   # use /etc/hosts and /etc/resolv.conf. Default: []
   nameServers: []
+  # Pass queries for other domains to those name servers, instead of rejecting them. Only for queries to listen.dns
+  # from private addresses. Default: false
+  forward: false
   # Only these networks get answers. Default: [127.0.0.0/8, "::1"]
   networks: [127.0.0.0/8, "::1"]
   # The rate limit for each of these networks. A query for a large service counts as several. Default: 2000

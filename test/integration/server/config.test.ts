@@ -468,7 +468,7 @@ describe.each(samples)('cluster-configs/%s', (name) => {
         expect([key.path, parsedAs(key.path, shown)]).toEqual([key.path, key.defaultValue]);
       }
     }
-    expect(defaults).toHaveLength(58);
+    expect(defaults).toHaveLength(59);
   });
 
   it('has each key at its default', async () => {

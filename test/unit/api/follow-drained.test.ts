@@ -24,7 +24,7 @@ function encoded(instances: readonly Candidate[], sources: readonly object[] = [
     callerRuleOf: () => undefined,
     failOpenOf: () => defaultFailOpen,
     warmUpMsOf: () => 0,
-    isDrained: () => false,
+    drainsOf: () => [],
   } as unknown as ClusterView;
   const query = { namespace: 'default', service: 'web', matcher: { key: '' } } as ClusterQuery;
   const subscription = new AnswerFeed(clusters).subscribe(
