@@ -4,6 +4,7 @@ import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { type Clock, nextTurn } from '../base/clock.ts';
+import { isLoopback } from '../base/net/loopback.ts';
 import type { Random } from '../base/random.ts';
 import type { RollcallClient } from '../client/client.ts';
 import { clientLimits } from '../client/limits.ts';
@@ -114,6 +115,7 @@ export class Gateway {
       isSecure: config.tls.certificate !== '',
       trustedProxies: config.trustedProxies,
       allowedOrigins: config.allowedOrigins,
+      rejectsOtherSites: anyService in config.services && isLoopback(config.listen.host),
       clock,
       random,
       spans: await this.#openSpans(metrics),

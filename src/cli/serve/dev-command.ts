@@ -54,9 +54,12 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
       parsePort,
       devPort,
     )
-    .option(
-      '--fallback <context>',
-      'resolve the services that have no instance here to the cluster of this `rollcall login`',
+    .addOption(
+      // Others must not read the shared cluster with this user's login.
+      new Option(
+        '--fallback <context>',
+        'resolve the services that have no instance here to the cluster of this `rollcall login`',
+      ).conflicts('listen'),
     )
     .option(
       '--listen <address>',

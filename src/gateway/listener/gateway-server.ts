@@ -17,6 +17,7 @@ import { CallRecord, type CallRecordOptions } from '../telemetry/call-record.ts'
 import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from '../headers.ts';
 import { HttpForwarder } from '../http/http-forwarder.ts';
 import { endConnectionAfter, linger } from '../../daemon/http/early-response.ts';
+import { isFromOtherSite } from './other-sites.ts';
 import { Problem, problemOfRegistry } from '../problem.ts';
 import { jsonBody, send, sendProblem } from '../send-json.ts';
 import { type PlainRoute, type ServiceTarget, targetOf } from '../target.ts';
@@ -74,6 +75,8 @@ export interface GatewayServerOptions extends CallRecordOptions {
   readonly trustedProxies: readonly Network[];
   /** The origins allowed by CORS. */
   readonly allowedOrigins: readonly string[];
+  /** Only this machine may call without a token, so other sites must not do it through its browser. */
+  readonly rejectsOtherSites?: boolean;
   /** Called for unexpected errors. */
   readonly onFault: (error: unknown) => void;
 }
@@ -224,9 +227,14 @@ export class GatewayServer {
 
   /** @throws Problem */
   callerOf({ headers }: { readonly headers: IncomingHttpHeaders }): Caller {
-    const { callers, pseudonym } = this.#options;
+    const { allowedOrigins, callers, pseudonym, rejectsOtherSites } = this.#options;
     if (isLoop(headers, pseudonym)) throw new Problem(508, 'the call has come through this gateway before');
     const token = headers[tokenHeader];
+    if (rejectsOtherSites && token === undefined && isFromOtherSite(headers, allowedOrigins))
+      throw new Problem(
+        403,
+        'other sites may not call; use localhost or 127.0.0.1, or add the page to `allowedOrigins`',
+      );
     const caller = callers.callerWith(typeof token === 'string' ? token : undefined);
     caller.gate.pass(`caller ${caller.name}`);
     return caller;

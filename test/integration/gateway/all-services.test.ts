@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
+import { get as httpGet } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { unlistedLimits } from '../../../src/gateway/served-services.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
@@ -35,6 +37,20 @@ describe('a gateway for all services', () => {
     expect(await new ChattyClient(gatewayPort).call('echo', Buffer.from('hi'))).toEqual(Buffer.from('hi'));
     await cluster.must('deregister late --id a');
     await expect.poll(() => get(`${url}/late/`)).toMatch(/^503 /);
+  });
+
+  it.each([
+    [{ origin: 'https://other.test' }, 403],
+    [{ 'sec-fetch-site': 'cross-site' }, 403],
+    [{ host: 'other.test', 'accept-language': 'en' }, 403],
+    [{ origin: 'http://localhost:3000' }, 200],
+    [{ 'accept-language': 'en' }, 200],
+    [{ host: 'web.test' }, 200],
+  ])('on loopback, responds to %o with %d', async (headers, status) => {
+    const { url } = await startGateway(server, all);
+    await register('page');
+    const [response] = await once(httpGet(`${url}/page/`, { headers }), 'response');
+    expect(response.resume().statusCode).toBe(status);
   });
 
   it('lists a service whose instances are all down', async () => {
