@@ -9,7 +9,8 @@ x-rollcall: &rollcall
 services:
   rollcall:
     <<: *rollcall
-    command: dev --listen 0.0.0.0
+    command: dev --listen 0.0.0.0 --data /var/lib/rollcall
+    volumes: ["rollcall:/var/lib/rollcall"]
     ports: ["127.0.0.1:7403:7403"]
 
   sync:
@@ -25,3 +26,5 @@ services:
     command: gateway --listen 0.0.0.0:7404 --anonymous --all-services
     ports: ["127.0.0.1:7404:7404"]
     depends_on: [rollcall]
+
+volumes: { rollcall: {} }

@@ -69,6 +69,8 @@ export const emptyUpdate: SourceUpdate = { kind: 'events', services: new Map() }
 export interface Source {
   /** Set if the source never loses a change, so it need not be reopened periodically. */
   readonly staysOpen?: boolean;
+  /** Set if another service may get a removed instance's address at once. Removals then wait for no write. */
+  readonly reusesAddresses?: boolean;
   /**
    * Yields a complete list, then each change, until the signal is aborted. Throws if the source fails, times out, or
    * may have truncated a list. May omit services that are not selected.

@@ -198,7 +198,7 @@ export class Differences {
     return accepted;
   }
 
-  /** Call it after everything was written. */
+  /** Call it after `toWrite`, which then omits the services without orphans. */
   orphans(): readonly Orphans[] {
     return [...this.#open].flatMap((name) => {
       const service = this.#service(name);

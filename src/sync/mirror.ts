@@ -148,16 +148,18 @@ export class Mirror {
   }
 
   /**
-   * Writes before it removes, so that callers always have an instance. Without a current source list, it only keeps the
-   * copies alive.
+   * Unless addresses are reused, it writes before it removes, so that callers always have an instance. Without a current
+   * source list, it only keeps the copies alive.
    */
   async #round(signal: AbortSignal): Promise<void> {
-    const { clock, target } = this.#options;
+    const { clock, source, target } = this.#options;
     const updatedMs = this.#reader.problem === '' ? this.#updatedMs : undefined;
     if (updatedMs === undefined && target.renewal === undefined) return;
     const apply = async (): Promise<void> => {
       await this.#renew(signal);
-      await this.#write(signal);
+      const changed = this.#differences.toWrite();
+      if (updatedMs !== undefined && source.reusesAddresses) await this.#remove(signal);
+      await this.#write(changed, signal);
       if (updatedMs !== undefined) await this.#remove(signal);
     };
     try {
@@ -213,9 +215,8 @@ export class Mirror {
     this.#dueMs.renewal = nowMs + target.renewal.everyMs;
   }
 
-  async #write(signal: AbortSignal): Promise<void> {
+  async #write(changed: readonly Copy[], signal: AbortSignal): Promise<void> {
     const { onChanged, target } = this.#options;
-    const changed = this.#differences.toWrite();
     if (changed.length > 0) onChanged(this.#differences.written(changed, await target.write(changed, signal)), []);
   }
 

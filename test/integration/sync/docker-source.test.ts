@@ -104,7 +104,9 @@ describe('the address', () => {
 
   it.each<[string, Readonly<Record<string, string>>, object, readonly string[], string]>([
     ['the first network that the sync shares', {}, {}, ['gone', 'sync'], '10.2.0.2:80 up'],
-    ["the label's network", { 'rollcall.network': 'a_private' }, { network: 'shop_m' }, ['sync'], '10.1.0.2:80 up'],
+    ["the label's network", { 'rollcall.network': 'shop_z' }, { network: 'shop_m' }, ['sync'], '10.3.0.2:80 up'],
+    ['the full name of the setting', {}, { network: 'a_private' }, ['sync'], '10.1.0.2:80 up'],
+    ["never another project's network", { ...inShop, 'rollcall.network': 'z' }, {}, ['apart'], 'it and the sync to'],
     ["Compose's short name", { ...inShop, 'rollcall.network': 'z' }, {}, ['sync'], '10.3.0.2:80 up'],
     ['the setting, if the sync cannot find its container', inShop, { network: 'z' }, ['gone'], '10.3.0.2:80 up'],
     ['never a guess', {}, {}, [], 'or by --network; it is in a_private, shop_m, shop_z'],

@@ -185,3 +185,18 @@ it('registers again if its lease ends', async () => {
   await cluster.clock.advance(ttlMs / 3);
   await expectInstances(['web/a@one']);
 });
+
+it('removes a container before it registers the next one at that address', async () => {
+  docker.set('a');
+  const { stop } = startLink();
+  await expectInstances(['web/a@one']);
+  await stop();
+  docker.delete('a');
+  docker.set('b', cart);
+  const { writes } = startLink();
+  await until(() => writes.mock.calls.length > 1);
+  expect(writes.mock.calls.map(([, written, removed]) => [written, removed])).toEqual([
+    [0, 1],
+    [1, 0],
+  ]);
+});

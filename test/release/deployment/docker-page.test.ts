@@ -99,7 +99,8 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     const responses = await postDuring(sandbox, seven, async () => {
       for (let round = 0; round < 5; round++) {
         // On a busy machine, the engine sometimes fails to freeze a container.
-        await eventually(() => sandbox.outputOf(seven(`docker ${command} ${id}`)));
+        const act = () => sandbox.outputOf(seven(`docker ${command} ${id}`));
+        await (command === 'pause' ? eventually(act) : act());
         await expectCallable(1);
         await sandbox.outputOf(seven(`docker ${undo} ${id}`));
         await expectCallable(2);

@@ -35,15 +35,18 @@ export function addressOf(container: Container, port: number, surroundings: Surr
     const [address] = candidates.flatMap((name) => addresses.get(name) ?? []);
     return address === undefined ? { reason: `${reason}; it is in ${names.join(', ')}` } : { address, port };
   };
+  const shared = [...addressesOf(own && ownerOf(own, containers)).keys()];
   const wanted = labelled ?? network;
   if (wanted !== '') {
     const inProject = `${Labels['com.docker.compose.project']}_${wanted}`;
+    // The engine also has the containers of other projects, in networks that the callers lack.
+    const isOfCallers = (name: string): boolean =>
+      hostAddress !== '' || shared.length === 0 || shared.includes(name) || name === network;
     return first(
-      [inProject, wanted],
-      `connect it to the network ${wanted}, or name another in the label rollcall.network`,
+      [inProject, wanted].filter(isOfCallers),
+      `connect it and the sync to the network ${wanted}, or name another in the label rollcall.network`,
     );
   }
-  const shared = [...addressesOf(own && ownerOf(own, containers)).keys()];
   if (shared.length > 0) return first(shared, 'connect it to a network of the sync, or set the label rollcall.network');
   return first(
     names.length === 1 ? names : [],

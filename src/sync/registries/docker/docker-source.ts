@@ -10,6 +10,7 @@ import { StopSignals } from './stop-signals.ts';
 /** The labelled containers of one engine. A host has few, so each update is a whole list. */
 export class DockerSource implements Source {
   readonly staysOpen = true;
+  readonly reusesAddresses = true;
   readonly #remote: Remote;
   readonly #ownIds: () => Promise<readonly string[]>;
   readonly #api: DockerApi;
