@@ -46,12 +46,18 @@ export interface Departure {
   readonly leftMs: number;
 }
 
+/** A lost instance has registered again. That continues its first life, and so replaces no further instance. */
+export interface Return {
+  readonly startMs: number;
+  readonly firstMs: number;
+}
+
 export type Recorded<Value> = Value & { readonly target: string; readonly atMs: number };
 
 /** A member that is further behind is replaying old changes. */
 const currentMsMax = 10_000;
 const departuresMax = 20;
-export const statusStarting = 1;
+const statusStarting = 1;
 
 /** Records that are forgotten after some time. Each namespace has its own limit. */
 class Recent<Value> {
@@ -75,8 +81,12 @@ class Recent<Value> {
     this.#byNamespace.set(name.namespace, own.set(key, { target: serviceTarget(name), atMs, ...make(known) }));
   }
 
-  has({ id, namespace, service }: InstanceName): boolean {
-    return this.#byNamespace.get(namespace)?.has(`${service}/${id}`) === true;
+  get({ id, namespace, service }: InstanceName): Value | undefined {
+    return this.#byNamespace.get(namespace)?.get(`${service}/${id}`);
+  }
+
+  has(name: InstanceName): boolean {
+    return this.get(name) !== undefined;
   }
 
   delete({ id, namespace, service }: InstanceName): void {
@@ -101,8 +111,7 @@ class Recent<Value> {
 /** What has recently happened to instances. Every member records it, so that a new leader knows it too. */
 export class InstanceEvents {
   readonly losses = new Recent<Loss>(thresholds.recentMs);
-  /** Lost instances that have registered again. Their start replaces no other. */
-  readonly returns = new Recent<Pick<Departure, 'startMs'>>(thresholds.recentMs);
+  readonly returns = new Recent<Return>(thresholds.recentMs);
   readonly flaps = new Recent<Flaps>(thresholds.flapsWithinMs);
   /** One record for each service from which a long-lived instance was deregistered. */
   readonly removals = new Recent<object>(thresholds.recentMs);
@@ -135,7 +144,7 @@ export class InstanceEvents {
       const name = { id: instance, ...namesOf(target) };
       if (kind === 'service-removed' && !this.removals.has(name)) this.removals.set(name, sinceMs, () => ({}));
       if (!lost || instance === '' || this.losses.has(name)) continue;
-      if (state.view(name.namespace, name.service, instance) !== undefined) continue;
+      if (isBack(state.view(name.namespace, name.service, instance))) continue;
       const [crash, unreplacedMs] = [hasCause(each, 'crash') ? evidence : '', lastStartMs || sinceMs];
       this.losses.set(name, sinceMs, () => ({ createdMs: 0, crash, unreplacedMs, host, instance, version, zone }));
     }
@@ -158,11 +167,13 @@ export class InstanceEvents {
    */
   #record(event: ChangeEvent, nowMs: number, state: Registry | undefined): void {
     const { before, name } = event;
-    if (before === undefined) {
-      if (event.kind === 'put' && this.losses.has(name))
-        this.returns.set(name, nowMs, () => ({ startMs: metaOf(event.view).createTimeMs }));
-      return this.losses.delete(name);
+    const loss = this.losses.get(name);
+    if (event.kind === 'put' && loss !== undefined) {
+      const startMs = metaOf(event.view).createTimeMs;
+      this.returns.set(name, nowMs, (known) => ({ startMs, firstMs: known?.firstMs ?? loss.createdMs }));
+      if (!isStarting(event.view)) this.losses.delete(name);
     }
+    if (before === undefined) return;
     const mishap = mishapOf(event);
     if (event.kind === 'put' && state !== undefined && hasMoved(before, event.view)) {
       const how = `a process at ${addressOf(event.view)} has taken its id from one at ${addressOf(before)}`;
@@ -171,7 +182,7 @@ export class InstanceEvents {
     if (mishap !== undefined) this.#flapped(name, mishapTexts[mishap], nowMs);
     if (event.kind === 'put') return;
     const { createTimeMs: createdMs, leaseId } = metaOf(before);
-    const wasStarting = statusOf(specOf(before)) === statusStarting;
+    const wasStarting = isStarting(before);
     if (event.cause !== 'lease-expired' && !isCrash(event.reason)) {
       const service = { ...name, id: '' };
       if (leaseId === 0 || nowMs - createdMs > thresholds.longLivedMs) this.removals.set(service, nowMs, () => ({}));
@@ -191,7 +202,9 @@ export class InstanceEvents {
       }));
     } else if (wasStarting || isOffered(before) || judgedStateOf(before) === 'failing') {
       const crash = isCrash(event.reason) ? event.reason : '';
-      this.losses.set(name, nowMs, () => ({ createdMs, crash, wasStarting, ...placeOf(before) }));
+      // A failed return leaves the former loss as real as it was.
+      const isMinor = (known: Loss | undefined): boolean => wasStarting && (known === undefined || !!known.wasStarting);
+      this.losses.set(name, nowMs, (known) => ({ ...placeOf(before), createdMs, crash, wasStarting: isMinor(known) }));
     }
   }
 
@@ -205,6 +218,15 @@ export class InstanceEvents {
       ...more,
     }));
   }
+}
+
+/** @param view Of the id of a lost instance. */
+export function isBack(view: Uint8Array | undefined): boolean {
+  return view !== undefined && !isStarting(view);
+}
+
+export function isStarting(view: Uint8Array): boolean {
+  return statusOf(specOf(view)) === statusStarting;
 }
 
 function addressOf(view: Uint8Array): string {

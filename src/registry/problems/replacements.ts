@@ -1,15 +1,15 @@
 // Which lost instances have a successor. Nothing names one, so times decide.
 import { groupBy } from '../../base/group-by.ts';
-import type { Departure, Loss, Recorded } from './instance-events.ts';
+import type { Departure, Loss, Recorded, Return } from './instance-events.ts';
 
 /** What has recently happened in one service. */
 export interface Turnover {
   readonly losses: readonly Recorded<Loss>[];
-  readonly returns: readonly Pick<Departure, 'startMs'>[];
+  readonly returns: readonly Return[];
   readonly departures: readonly Departure[];
 }
 
-/** A registered instance. */
+/** An instance that has become ready. */
 export interface Start {
   readonly startMs: number;
   readonly version: string;
@@ -23,8 +23,7 @@ export const sameStartMs = 10_000;
 const handover = { beforeMs: 30_000, afterMs: 120_000 } as const;
 
 /**
- * Each start replaces one instance: its own former self, or else one that was deregistered around that time, or else
- * the loss that is nearest in time.
+ * Each instance replaces one other: one that was deregistered around its first start, or else the nearest loss.
  *
  * @param open The losses that still need a successor.
  */
@@ -48,7 +47,7 @@ export function unreplaced(
       waiting.splice(countUntil(waiting, next.atMs), 0, ...later.splice(-1));
     const vacancy = vacancies.findIndex((each) => succeeds(life, each));
     if (vacancy >= 0) vacancies.splice(vacancy, 1);
-    else waiting.splice(nearest(waiting, life.startMs), 1);
+    else waiting.splice(nearest(waiting, life), 1);
   }
   return [...waiting, ...later];
 }
@@ -63,10 +62,12 @@ function countUntil(sorted: readonly Recorded<Loss>[], ms: number): number {
   return low;
 }
 
-function nearest(sorted: readonly Recorded<Loss>[], ms: number): number {
-  const after = countUntil(sorted, ms);
-  const distanceMs = (at: number): number => Math.abs((sorted[at]?.atMs ?? Infinity) - ms);
-  return distanceMs(after) < distanceMs(after - 1) ? after : after - 1;
+/** Among the losses that it has lived to see; the length if there is none. */
+function nearest(sorted: readonly Recorded<Loss>[], { leftMs, startMs }: Departure): number {
+  const after = countUntil(sorted, startMs);
+  const [beforeMs, afterMs] = [sorted[after - 1]?.atMs ?? -Infinity, sorted[after]?.atMs ?? Infinity];
+  if (afterMs - overlapMs.restart <= leftMs && afterMs - startMs < startMs - beforeMs) return after;
+  return after > 0 ? after - 1 : sorted.length;
 }
 
 /** In the order of their starts. One that has ended may still have replaced another, as the next run of a job does. */
@@ -77,7 +78,7 @@ function newLives(starts: readonly Start[], { departures, losses, returns }: Tur
     ...losses.map(({ atMs, createdMs, version }) => ({ version, startMs: createdMs, leftMs: atMs })),
     ...departures,
   ]
-    .filter(({ startMs }) => ofReturns.get(String(startMs))?.pop() === undefined)
+    .map((each) => ({ ...each, startMs: ofReturns.get(String(each.startMs))?.pop()?.firstMs ?? each.startMs }))
     .sort((a, b) => a.startMs - b.startMs);
 }
 

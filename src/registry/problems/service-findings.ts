@@ -7,7 +7,6 @@ import {
   metaOf,
   routeMarkOf,
   specOf,
-  statusOf,
   storedConditionOf,
   versionAndZoneOf,
 } from '../../core/state-machine/codecs/view-codec.ts';
@@ -26,7 +25,7 @@ import { judgedStateOf } from '../health/mishaps.ts';
 import { mergedContext, type ServiceTally } from '../call-stats/recent-calls.ts';
 import { errorsText } from './call-texts.ts';
 import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
-import { type Flaps, type Loss, type Recorded, statusStarting } from './instance-events.ts';
+import { type Flaps, isBack, isStarting, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
 import { sameStartMs, type Start, type Turnover, unreplaced } from './replacements.ts';
 import { metadataOf } from './roles.ts';
@@ -55,13 +54,14 @@ const servingText = 'calls to it still succeed, as with fail-open, so the check 
 const consulField = 13;
 
 export function* inspectService(service: InspectedService): Generator<void, Inspection> {
-  const { departures, losses, nowMs, state, target } = service;
+  const { losses, nowMs, state, target } = service;
   const { guard, shares = [] } = policyOf(state().table(policyTableName), 'route', namesOf(target))?.policy ?? {};
   const unserved = new Map(
     shares.filter(({ percent }) => percent > 0).map(({ percent, version }) => [version, percent]),
   );
   // A rollout begins before the deployment.
   if (guard?.state === 'watching' && guard.steps.length > 0) unserved.delete(guard.version);
+  const { namespace, service: name } = namesOf(target);
   const tally = emptyTally();
   const found: Finding[] = [];
   const starts: Start[] = [];
@@ -72,7 +72,7 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
     addTo(tally, health);
     if (health === undefined && isInMaintenance(view)) maintained += 1;
     if (health === 'callable' && isLeftOut(view)) unrouted += 1;
-    if (losses.length > 0)
+    if (losses.length > 0 && !isStarting(view))
       starts.push({ startMs: metaOf(view).createTimeMs, version: versionAndZoneOf(specOf(view)).version });
     if (health === 'callable' || health === 'drained') {
       if (unserved.size > 0) unserved.delete(versionAndZoneOf(specOf(view)).version);
@@ -85,10 +85,38 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
     }
   });
   const oldestMs = warming.size === 0 ? Infinity : yield* oldestCallableMs(service);
+  const gone = losses.length === 0 ? [] : unreplaced(unplannedLosses(service), starts, service);
+  const lost = lossFindings(service, gone, starts);
+  // One that is starting again counts there only as registered.
+  const absent = gone.filter(({ instance }) => !state().view(namespace, name, instance));
+  const flapping = [...flappingOf(service), ...crashLoopOf(service)];
+  const flappingIds = new Set(flapping.map(({ instance }) => instance));
+  // Nobody calls the records of Consul nodes.
+  const isOfNodes = namesOf(target).service === nodeService;
+  const isMajority = !isOfNodes && tally.failing - standbys + lost.length > tally.callable;
+  const withoutOlder = [...warming].flatMap(([each, ms]) => (ms - oldestMs < sameStartMs ? each : []));
+  const ofInstances = [...found, ...withoutOlder, ...lost].map(
+    (each): Finding => (isMajority && each.kind === 'instances-down' ? { ...each, severity: 'critical' } : each),
+  );
+  return {
+    findings: [
+      ...(isOfNodes ? [] : ofWhole(service, { ...tally, maintained }, absent, ofInstances[0]?.evidence)),
+      ...ofRoute(service, tally, unserved, guard?.state === 'watching' ? 0 : unrouted),
+      ...flapping,
+      ...ofInstances.filter(({ instance }) => !flappingIds.has(instance)),
+    ],
+    isUnsettled: tally.callable + tally.drained < tally.registered,
+  };
+}
+
+function lossFindings(
+  { departures, losses, target }: InspectedService,
+  gone: readonly Recorded<Loss>[],
+  starts: readonly Start[],
+): Finding[] {
   const startsMs = [...starts, ...departures].map(({ startMs }) => startMs);
   const lastStartMs = [...startsMs, ...losses.map(({ createdMs }) => createdMs)].reduce((a, b) => Math.max(a, b), 0);
-  const gone = losses.length === 0 ? [] : unreplaced(unplannedLosses(service), starts, service);
-  const lost = gone.map(({ atMs, crash, host, instance, unreplacedMs = 0, version, zone }) =>
+  return gone.map(({ atMs, crash, host, instance, unreplacedMs = 0, version, zone }) =>
     finding('instances-down', {
       target,
       instance,
@@ -103,24 +131,6 @@ export function* inspectService(service: InspectedService): Generator<void, Insp
       evidence: crash || 'the lease has expired',
     }),
   );
-  const flapping = [...flappingOf(service), ...crashLoopOf(service)];
-  const flappingIds = new Set(flapping.map(({ instance }) => instance));
-  // Nobody calls the records of Consul nodes.
-  const isOfNodes = namesOf(target).service === nodeService;
-  const isMajority = !isOfNodes && tally.failing - standbys + lost.length > tally.callable;
-  const withoutOlder = [...warming].flatMap(([each, ms]) => (ms - oldestMs < sameStartMs ? each : []));
-  const ofInstances = [...found, ...withoutOlder, ...lost].map(
-    (each): Finding => (isMajority && each.kind === 'instances-down' ? { ...each, severity: 'critical' } : each),
-  );
-  return {
-    findings: [
-      ...(isOfNodes ? [] : ofWhole(service, { ...tally, maintained }, gone, ofInstances[0]?.evidence)),
-      ...ofRoute(service, tally, unserved, guard?.state === 'watching' ? 0 : unrouted),
-      ...flapping,
-      ...ofInstances.filter(({ instance }) => !flappingIds.has(instance)),
-    ],
-    isUnsettled: tally.callable + tally.drained < tally.registered,
-  };
 }
 
 /** The route names other versions, and leaves no rest for this one. */
@@ -287,17 +297,16 @@ function failing(target: string, view: Uint8Array): Finding {
 
 /** For an instance that is starting or stopping. */
 function isInMaintenance(view: Uint8Array): boolean {
-  return statusOf(specOf(view)) !== statusStarting && stringIn(specOf(view), consulField) !== '';
+  return !isStarting(view) && stringIn(specOf(view), consulField) !== '';
 }
 
 function stuck(target: string, view: Uint8Array, nowMs: number): Finding[] {
   const sinceMs = metaOf(view).modifyTimeMs;
-  const isStarting = statusOf(specOf(view)) === statusStarting;
   if (nowMs - sinceMs < (isInMaintenance(view) ? thresholds.drainMs : thresholds.stuckMs)) return [];
   const evidence = isInMaintenance(view)
     ? 'it is still in maintenance mode'
-    : `the status is still ${isStarting ? 'starting' : 'draining'}`;
-  const severity = isStarting ? 'warning' : 'notice';
+    : `the status is still ${isStarting(view) ? 'starting' : 'draining'}`;
+  const severity = isStarting(view) ? 'warning' : 'notice';
   return [finding('instances-stuck', { target, evidence, severity, sinceMs, ...placeOf(view) })];
 }
 
@@ -313,7 +322,7 @@ function unplannedLosses({ losses, state, target }: InspectedService): Recorded<
   const isDrained = ({ host, instance, version, zone }: Loss): boolean =>
     isPlaceDrainedFor(state().table(drainTableName), { namespace, service }, { host, zone }) ||
     ['all ', `id ${instance}`, `host ${host}`, `version ${version}`, `zone ${zone}`].some((key) => drains.has(key));
-  return losses.filter((each) => !isDrained(each) && !state().view(namespace, service, each.instance));
+  return losses.filter((each) => !isDrained(each) && !isBack(state().view(namespace, service, each.instance)));
 }
 
 /** Short-lived instances that follow each other under new ids. */

@@ -426,3 +426,18 @@ it('keeps an outage while its successors die or leave before they are ready', as
   expect(open().sort()).toEqual(['cart', 'web'].map((name) => `service-down: ${name} has no healthy instance`));
   expect(list().ends).toEqual([]);
 });
+
+it.each(['web-3', 'web-4'])('keeps a loss until its successor %s is ready, also after a failed start', async (id) => {
+  const { open, pass, register } = await monitoredCluster();
+  await register('web-1 web-2');
+  await register('web-3', {}, 5_000);
+  await pass(30);
+  await register(id, { status: starting }, 20_000);
+  for (const seconds of [15, 30]) {
+    await pass(seconds);
+    expect(open()).toEqual(['instances-down: instance web-3 of web is down']);
+  }
+  await register(id);
+  await pass(15);
+  expect(open()).toEqual([]);
+});

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Departure, Loss, Recorded } from '../../../src/registry/problems/instance-events.ts';
+import type { Departure, Loss, Recorded, Return } from '../../../src/registry/problems/instance-events.ts';
 import { unreplaced } from '../../../src/registry/problems/replacements.ts';
 
 const startMs = 1e9;
@@ -14,8 +14,12 @@ it('lists as many losses as the service lacks, however faults and planned work m
   });
   fc.assert(
     fc.property(fc.array(event, { maxLength: 12 }), (events) => {
-      const [losses, departures, returns, startsMs]: [Recorded<Loss>[], Departure[], { startMs: number }[], number[]] =
-        [[], [], [], []];
+      const [losses, departures, returns, startsMs]: [Recorded<Loss>[], Departure[], Return[], number[]] = [
+        [],
+        [],
+        [],
+        [],
+      ];
       // What leaves before the first loss counts as not needed.
       const all = [{ fate: 'lost', atS: -60, delayS: 1 }, ...events];
       for (const [i, { atS, delayS, fate }] of all.entries()) {
@@ -23,7 +27,7 @@ it('lists as many losses as the service lacks, however faults and planned work m
         const nextMs = atMs + (fate.endsWith('ahead') ? -delayS : delayS) * 1_000;
         const place = { instance: `i${i}`, host: '', version: '', zone: '' };
         if (fate !== 'lost') startsMs.push(nextMs);
-        if (fate === 'returns') returns.push({ startMs: nextMs });
+        if (fate === 'returns') returns.push({ startMs: nextMs, firstMs: 1 });
         else if (fate.startsWith('restarted')) departures.push({ version: '', startMs: 1, leftMs: atMs });
         else losses.push({ target: 'default/web', atMs, createdMs: 1, crash: '', ...place });
       }
@@ -49,6 +53,13 @@ it.each([
   const losses = [{ target: 'default/web', atMs: startMs, createdMs: 1, crash: '', ...place }];
   const starts = [{ startMs: startMs - aheadS * 1_000, version }];
   expect(unreplaced(losses, starts, { losses, departures: [], returns: [] })).toHaveLength(listed);
+});
+
+it('a canary that had left before a loss does not replace it', () => {
+  const place = { instance: 'old', host: '', version: 'v1', zone: '' };
+  const losses = [{ target: 'default/web', atMs: startMs, createdMs: 1, crash: '', ...place }];
+  const departures = [{ version: 'v2', startMs: startMs - 100_000, leftMs: startMs - 60_000 }];
+  expect(unreplaced(losses, [], { losses, departures, returns: [] })).toEqual(losses);
 });
 
 it('a deployment stays a replacement after its version has left, and a scale-down takes no later one', () => {
