@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 
 const { STOCK_URL, VERSION } = process.env;
 
-const server = createServer(async (request, response) => {
+async function respond(request, response) {
   if (request.url === '/healthz') return response.end();
   try {
     const stock = await fetch(STOCK_URL, { method: request.method, signal: AbortSignal.timeout(10_000) });
@@ -11,6 +11,8 @@ const server = createServer(async (request, response) => {
   } catch (error) {
     response.writeHead(502).end(`web ${VERSION}: ${error.message}\n`);
   }
-}).listen(8080);
+}
+
+const server = createServer((request, response) => void respond(request, response)).listen(8080);
 
 process.on('SIGTERM', () => server.close());

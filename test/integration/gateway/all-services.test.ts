@@ -1,6 +1,5 @@
-import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
-import { get as httpGet } from 'node:http';
+import { get as httpGet, type IncomingMessage } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { unlistedLimits } from '../../../src/gateway/served-services.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
@@ -49,7 +48,7 @@ describe('a gateway for all services', () => {
   ])('on loopback, responds to %o with %d', async (headers, status) => {
     const { url } = await startGateway(server, all);
     await register('page');
-    const [response] = await once(httpGet(`${url}/page/`, { headers }), 'response');
+    const response = await new Promise<IncomingMessage>((resolve) => httpGet(`${url}/page/`, { headers }, resolve));
     expect(response.resume().statusCode).toBe(status);
   });
 
