@@ -131,7 +131,7 @@ describe('rollcall check', () => {
 
   it.each([
     ['services: { Web: {} }', 'services.Web: is not a service name'],
-    ['services: { "*": {} }', 'is not a service name'],
+    ['services: { "web*": {} }', 'is not a service name'],
     ['services: { web: { namespace: Shop } }', 'services.web.namespace'],
     ['services: { web: { protoFiles: [junk] } }', 'services: '],
     ['services: { web: {} }\ncallers: { shop: { tokenFile: empty } }', 'holds no token'],
