@@ -202,9 +202,15 @@ export class InstanceEvents {
       }));
     } else if (wasStarting || isOffered(before) || judgedStateOf(before) === 'failing') {
       const crash = isCrash(event.reason) ? event.reason : '';
-      // A failed return leaves the former loss as real as it was.
-      const isMinor = (known: Loss | undefined): boolean => wasStarting && (known === undefined || !!known.wasStarting);
-      this.losses.set(name, nowMs, (known) => ({ ...placeOf(before), createdMs, crash, wasStarting: isMinor(known) }));
+      // If it was already lost while ready, a failed restart keeps that loss listed.
+      const wasNeverReady = (known: Loss | undefined): boolean =>
+        wasStarting && (known === undefined || !!known.wasStarting);
+      this.losses.set(name, nowMs, (known) => ({
+        ...placeOf(before),
+        createdMs,
+        crash,
+        wasStarting: wasNeverReady(known),
+      }));
     }
   }
 

@@ -132,7 +132,7 @@ export class Remotes implements RemoteSource {
     };
   }
 
-  /** Uses only the record and the token file: the credentials of this process are for its own cluster. */
+  /** Except for a shared cluster, uses only the record and the token file: our credentials are for our own cluster. */
   async #connect(name: string, { ca }: RemotePolicy, address: string): Promise<RemoteChannel> {
     const { sharedCluster: shared, tokenDirectory } = this.#options;
     const { channelWith } = await import('../../client/connection/grpc-channel.ts');

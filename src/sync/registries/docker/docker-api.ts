@@ -42,7 +42,7 @@ const event = z.object({
 export type Container = z.output<typeof container>;
 export type DockerEvent = z.output<typeof event>;
 
-const socketAdvices: ReadonlyMap<unknown, string> = new Map([
+const socketAdvice: ReadonlyMap<unknown, string> = new Map([
   ['ENOENT', 'start Docker, mount its socket into this container, or set DOCKER_HOST'],
   ['EACCES', "run the sync as root or in the socket's group; under SELinux, add the security option label=disable"],
 ]);
@@ -59,7 +59,7 @@ export class DockerApi {
   /** Adopts the engine's own API version: engines reject old versions, and the fields above are the same in all. */
   async ping(signal: AbortSignal): Promise<void> {
     const headers = await this.#http.headers({ path: '/_ping', signal }).catch((error: Error) => {
-      const advice = socketAdvices.get((error.cause as NodeJS.ErrnoException | undefined)?.code);
+      const advice = socketAdvice.get((error.cause as NodeJS.ErrnoException | undefined)?.code);
       throw advice === undefined ? error : new SyncError(`${error.message}; ${advice}`);
     });
     const version = String(headers['api-version']);
