@@ -37,6 +37,10 @@ trustedProxies: []
 # Origins whose pages may call from a browser, such as https://shop.example.com. Default: []
 allowedOrigins: []
 
+# Whether other websites may call without a token, through a visitor's browser. `reject` admits only pages from localhost
+# and allowedOrigins. `auto` rejects if the gateway serves "*" and listens on loopback. Default: auto
+otherSites: auto
+
 # How the gateway reaches the registry. Files are relative to this one.
 registry:
   # Client addresses of members. Default: ["127.0.0.1:7400"]

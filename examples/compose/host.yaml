@@ -20,7 +20,7 @@ services:
 
   gateway:
     <<: *rollcall
-    command: gateway --listen 0.0.0.0:7404 --anonymous --all-services
+    command: gateway --listen 0.0.0.0:7404 --anonymous --all-services --reject-other-sites
     ports: ["127.0.0.1:7404:7404"]
 
   # Docker chooses a free port of the host for each container.

@@ -4,7 +4,6 @@ import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { type Clock, nextTurn } from '../base/clock.ts';
-import { isLoopback } from '../base/net/loopback.ts';
 import type { Random } from '../base/random.ts';
 import type { RollcallClient } from '../client/client.ts';
 import { clientLimits } from '../client/limits.ts';
@@ -17,6 +16,7 @@ import { openCallers } from './caller-tokens.ts';
 import { type CertificateFiles, openCertificate } from './listener/certificate-files.ts';
 import type { IdentityKeeper } from '../identity-keeper/identity-keeper.ts';
 import { anyService, type GatewayConfig } from './config.ts';
+import { rejectsOtherSites } from './listener/other-sites.ts';
 import { multiplexProtocols } from './listener/protocol-multiplexer.ts';
 import type { CallReport } from './telemetry/call-record.ts';
 import { GatewayServer, type ServedService } from './listener/gateway-server.ts';
@@ -115,7 +115,7 @@ export class Gateway {
       isSecure: config.tls.certificate !== '',
       trustedProxies: config.trustedProxies,
       allowedOrigins: config.allowedOrigins,
-      rejectsOtherSites: anyService in config.services && isLoopback(config.listen.host),
+      rejectsOtherSites: rejectsOtherSites(config),
       clock,
       random,
       spans: await this.#openSpans(metrics),

@@ -75,7 +75,7 @@ export interface GatewayServerOptions extends CallRecordOptions {
   readonly trustedProxies: readonly Network[];
   /** The origins allowed by CORS. */
   readonly allowedOrigins: readonly string[];
-  /** Only this machine may call without a token, so other sites must not do it through its browser. */
+  /** Whether pages of other sites need a token. */
   readonly rejectsOtherSites?: boolean;
   /** Called for unexpected errors. */
   readonly onFault: (error: unknown) => void;
@@ -233,7 +233,7 @@ export class GatewayServer {
     if (rejectsOtherSites && token === undefined && isFromOtherSite(headers, allowedOrigins))
       throw new Problem(
         403,
-        'other sites may not call; use localhost or 127.0.0.1, or add the page to `allowedOrigins`',
+        'other sites may not call; use localhost, add the page to `allowedOrigins`, or drop --reject-other-sites',
       );
     const caller = callers.callerWith(typeof token === 'string' ? token : undefined);
     caller.gate.pass(`caller ${caller.name}`);

@@ -38,16 +38,20 @@ describe('a gateway for all services', () => {
     await expect.poll(() => get(`${url}/late/`)).toMatch(/^503 /);
   });
 
-  it.each([
+  it.each<[Record<string, string>, number, object?]>([
     [{ origin: 'https://other.test' }, 403],
     [{ 'sec-fetch-site': 'cross-site' }, 403],
     [{ host: 'other.test', 'accept-language': 'en' }, 403],
     [{ origin: 'http://localhost:3000' }, 200],
     [{ 'accept-language': 'en' }, 200],
     [{ host: 'web.test' }, 200],
-  ])('on loopback, responds to %o with %d', async (headers, status) => {
-    const { url } = await startGateway(server, all);
+    [{ host: 'gateway:7404', 'accept-language': 'en' }, 200],
+    [{ origin: 'https://other.test' }, 200, { otherSites: 'accept' }],
+    [{ origin: 'https://other.test' }, 200, { services: { page: {} } }],
+    [{ origin: 'https://other.test' }, 403, { services: { page: {} }, otherSites: 'reject' }],
+  ])('on loopback, responds to %o with %d: %o', async (headers, status, settings = {}) => {
     await register('page');
+    const { url } = await startGateway(server, { ...all, ...settings });
     const response = await new Promise<IncomingMessage>((resolve) => httpGet(`${url}/page/`, { headers }, resolve));
     expect(response.resume().statusCode).toBe(status);
   });
