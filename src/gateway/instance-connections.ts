@@ -3,18 +3,14 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectSecurely, type ConnectionOptions } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
-import type { MutualTls } from '../client/mutual-tls/mutual-tls.ts';
+import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { setConnectTimer } from './connected.ts';
+import { hostOf, lookUpHost } from './container-addresses.ts';
 import { http2Limits } from './listener/http2-server.ts';
 import type { RemoteHop } from './remote-gateways.ts';
 
-interface Address {
-  readonly address: string;
-  readonly port: number;
-  /** Not used for a remote gateway. */
-  readonly mutual?: MutualTls | undefined;
-}
+type Address = Pick<PickedEndpoint, 'address' | 'port'>;
 
 /** The connections to the instances of one service, one for each instance and MutualTls. */
 export class InstanceConnections {
@@ -26,9 +22,9 @@ export class InstanceConnections {
   }
 
   /** Rejects if the instance cannot be reached: nothing was sent then. */
-  async open(instance: Address, tls?: Pick<RemoteHop, 'ca'>): Promise<InstanceConnection> {
+  async open(instance: PickedEndpoint, tls?: Pick<RemoteHop, 'ca'>): Promise<InstanceConnection> {
     const mutual = tls ? undefined : instance.mutual;
-    const key = `${addressOf(instance)} ${mutual?.serial ?? ''}`;
+    const key = `${hostOf(instance)} ${instance.port} ${mutual?.serial ?? ''}`;
     const known = this.#byKey.get(key);
     if (known?.takesCalls === true) return known.ready;
     known?.leave();
@@ -78,12 +74,12 @@ export class InstanceConnection {
   #calls = 0;
 
   /** @param tls Undefined: it is plaintext. */
-  constructor(instance: Address, clock: Clock, tls?: ConnectionOptions) {
+  constructor(instance: PickedEndpoint, clock: Clock, tls?: ConnectionOptions) {
     this.address = addressOf(instance);
-    const { address: host, port } = instance;
+    const [host, { port }] = [hostOf(instance), instance];
     // An instance that is gone does not close its connection.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: http2Limits.pingEveryMs };
-    const socket = connect({ host, port, noDelay: true, ...keepAlive });
+    const socket = connect({ host, lookup: lookUpHost, port, noDelay: true, ...keepAlive });
     const name = isIP(host) === 0 ? { servername: host } : {};
     this.#socket = tls ? connectSecurely({ socket, host, ...name, ...tls, ALPNProtocols: ['h2'] }) : socket;
     const session = (this.#session = speakHttp2(`${tls ? 'https' : 'http'}://${this.address}`, {

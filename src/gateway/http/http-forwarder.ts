@@ -8,6 +8,7 @@ import { Attempts } from '../../client/resolve/attempts.ts';
 import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
+import { hostOf, lookUpHost } from '../container-addresses.ts';
 import { fieldLines, forHttp1 } from '../header-fields.ts';
 import { headersFor, reachOf, trailersFor } from '../headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
@@ -52,7 +53,8 @@ export class HttpForwarder {
   #agentFor(key: string, tls: InstanceTls & { readonly ca?: string }): Agent {
     const known = this.#agents.get(key);
     if (known !== undefined) return known;
-    const connector: typeof buildConnector = (options) => buildConnector({ ...options, ...tls } as typeof options);
+    const connector: typeof buildConnector = (options) =>
+      buildConnector({ ...options, ...tls, lookup: lookUpHost } as typeof options);
     // `node:http` would use far more CPU.
     const agent = forgivingAgent({ Agent, buildConnector: connector }, this.#clock, noTimeouts);
     this.#agents.set(
@@ -65,14 +67,14 @@ export class HttpForwarder {
   #attempt(call: HttpCall, server: PickedEndpoint, mayRetry: (why: string) => boolean): Promise<Outcome> {
     const { path, request } = call;
     const { method = 'GET' } = request;
-    const { address: host, port, protocol } = server;
+    const { port, protocol } = server;
     const hop = call.service.findHop?.(server, call.service.name);
     const sent = hop
       ? { ...headersFor(request, server, { ...call, host: '' }), ...hop.headers }
       : headersFor(request, server, call);
     if (request.headers['transfer-encoding'] !== undefined) sent['content-length'] = undefined;
     const headers = forHttp1(sent, request.rawHeaders);
-    const origin = `${protocol === 'https' || hop ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
+    const origin = `${protocol === 'https' || hop ? 'https' : 'http'}://${formatHostPort({ host: hostOf(server), port })}`;
     const { name } = call.service;
     const tls = protocol === 'https' && !hop ? instanceTls(name, call) : undefined;
     const agent = tls

@@ -12,6 +12,7 @@ import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { whenConnected } from '../connected.ts';
+import { hostOf, lookUpHost } from '../container-addresses.ts';
 import { fieldLines, forHttp1, type Headers } from '../header-fields.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
 import { InstanceProblem, timeoutError, Problem } from '../problem.ts';
@@ -92,11 +93,20 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
   const own = { ...headersFor(request, server, hop ? { ...call, host: '' } : call), ...hop?.headers };
   const switching = { ...own, trailer: undefined, connection: 'Upgrade', upgrade: requestHeaders.upgrade ?? '' };
   const headers = forHttp1(framed(switching, body), request.rawHeaders);
-  const { address: host, port, protocol } = server;
+  const { port, protocol } = server;
   const mutual = hop ? undefined : server.tls;
   const send = protocol === 'https' || hop || mutual ? sendSecurely : sendPlainly;
   return new Promise((resolve) => {
-    const options = { host, port, method, path, headers, setHost: false, agent: false } as const;
+    const options = {
+      host: hostOf(server),
+      lookup: lookUpHost,
+      port,
+      method,
+      path,
+      headers,
+      setHost: false,
+      agent: false,
+    } as const;
     const tls = hop ? hop.ca && { ca: hop.ca } : mutual ? httpOptions(mutual) : instanceTls(service.name, call);
     const upstream = send({ ...options, ...tls, maxHeaderSize: answerHeadBytesMax });
     upstream.maxHeadersCount = 0;

@@ -118,6 +118,20 @@ describe('the address', () => {
     expect(await lineOf({ ...labelled(labels), networks }, settings, ownIds)).toContain(expected);
   });
 
+  it.each<[Partial<MockContainer>, object, string]>([
+    [{ names: { Aliases: ['a___________'] } }, {}, 'docker-a___________'],
+    [{ names: { DNSNames: ['a', 'a___________'] } }, {}, 'docker-a___________'],
+    [{}, {}, 'main'],
+    [
+      { names: { Aliases: ['a___________'] }, ...labelled({ 'rollcall.network': 'shop_default' }) },
+      { hostAddress: '10.0.0.7' },
+      'main',
+    ],
+  ])('names its container if the DNS of each caller knows that: %#', async (fields, settings, name) => {
+    await lineOf(fields, settings);
+    expect(updates[0]?.services.get('web')).toMatchObject([{ endpoints: [{ name, address: '172.18.0.2' }] }]);
+  });
+
   it('of the sync is found by its mounts, and then by its host name', () => {
     const [id, short] = ['a1'.repeat(32), 'b2'.repeat(6)];
     const mount = (folder: string): string => `9 8 8:1 ${folder}/hostname /etc/hostname rw - ext4 /dev/sda1 rw\n`;

@@ -13,6 +13,8 @@ export interface MockContainer {
   readonly mode: string;
   /** The address in each network. */
   readonly networks: Readonly<Record<string, string>>;
+  /** What Docker's DNS knows it by, in the field of older or newer engines. */
+  readonly names?: { readonly Aliases: readonly string[] } | { readonly DNSNames: readonly string[] };
   /** The host's address and port for each binding of 80/tcp. */
   readonly published: readonly (readonly [string, number])[];
 }
@@ -130,7 +132,9 @@ function descriptionOf(Id: string, container: MockContainer): object {
     },
     HostConfig: { NetworkMode: mode },
     NetworkSettings: {
-      Networks: Object.fromEntries(Object.entries(networks).map(([name, IPAddress]) => [name, { IPAddress }])),
+      Networks: Object.fromEntries(
+        Object.entries(networks).map(([name, IPAddress]) => [name, { IPAddress, ...container.names }]),
+      ),
       Ports: { '80/tcp': bindings.length === 0 ? null : bindings },
     },
   };

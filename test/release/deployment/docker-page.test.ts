@@ -55,6 +55,8 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
       expect(status).toContain('from docker-seven: 3 instances of 2 services, current'),
     );
     expect(await sandbox.outputOf(seven('curl --fail --silent --location http://127.0.0.1:7403/'))).toContain('<html');
+    const ofOtherSite = "curl --silent --header 'Origin: https://other.test' http://127.0.0.1:7404/web/";
+    expect(await sandbox.outputOf(seven(ofOtherSite))).toContain('"status":403');
   });
 
   it('says why it leaves out a container, and why it cannot open the socket', async () => {
@@ -109,20 +111,27 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     report(command, responses);
   });
 
-  it('gives no call of web to another service that gets its address', async () => {
-    const [id = ''] = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).split('\n');
-    const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
-    const address = (await sandbox.outputOf(seven(`docker inspect --format '${format}' ${id}`))).trim();
-    // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
-    const replace = `docker kill ${id}; docker compose up --detach --wait --no-recreate --scale stock=6 stock`;
-    const responses = await postDuring(sandbox, seven, async () => {
-      await sandbox.outputOf(terminal(replace));
-      await expectSoon(terminal('rollcall resolve stock'), (output) => expect(output).toContain(`${address}:8080`));
-    });
-    report('reused address', responses);
-    await sandbox.outputOf(terminal(`docker compose up --detach --no-recreate stock; docker start ${id}`));
-    await expectCallable(2);
-  });
+  it.each(['runs', 'is down'])(
+    'gives no call of web to the next holder of its address, while the sync %s',
+    async (sync) => {
+      const [id = ''] = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).split('\n');
+      const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
+      const address = (await sandbox.outputOf(seven(`docker inspect --format '${format}' ${id}`))).trim();
+      // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
+      const replace = `docker kill ${sync === 'runs' ? '' : 'shop-sync-1'} ${id}
+      docker compose up --detach --wait --no-recreate --scale stock=6 stock
+      curl --silent --fail http://${address}:8080/
+      rollcall resolve web
+      docker start shop-sync-1`;
+      const responses = await postDuring(sandbox, seven, async () => {
+        expect((await sandbox.outputOf(terminal(replace))).includes(`${address}:8080`)).toBe(sync === 'is down');
+        await expectSoon(terminal('rollcall resolve stock'), (output) => expect(output).toContain(`${address}:8080`));
+      });
+      report(`reused address, the sync ${sync}`, responses);
+      await sandbox.outputOf(terminal(`docker compose up --detach --no-recreate stock; docker start ${id}`));
+      await expectCallable(2);
+    },
+  );
 
   it.each([false, true])('serves again after a restart of the engine; live-restore: %s', async (isLive) => {
     const startOf = () => sandbox.outputOf(terminal('docker inspect --format {{.State.StartedAt}} shop-sync-1'));

@@ -1,8 +1,9 @@
 // Chooses the address at which callers reach a container. Where that would be a guess, it gives a reason instead.
 import { isIPv4 } from 'node:net';
 import { isLoopback } from '../../../base/net/loopback.ts';
+import { containerEndpointName } from '../../../domain/instances/container-endpoint.ts';
 import { networkOwnerOf } from './container-watch.ts';
-import type { Container } from './docker-api.ts';
+import { type Container, shortId } from './docker-api.ts';
 
 export interface Surroundings {
   /** All known containers, by id. */
@@ -14,7 +15,11 @@ export interface Surroundings {
   readonly network: string;
 }
 
-export type Reached = { readonly address: string; readonly port: number } | { readonly reason: string };
+type Attachment = Container['NetworkSettings']['Networks'][string];
+
+export type Reached =
+  | { readonly address: string; readonly port: number; readonly name?: string }
+  | { readonly reason: string };
 
 export function addressOf(container: Container, port: number, surroundings: Surroundings): Reached {
   const { containers, hostAddress, network, own } = surroundings;
@@ -32,8 +37,13 @@ export function addressOf(container: Container, port: number, surroundings: Surr
   const names = [...addresses.keys()];
   if (names.length === 0) return { reason: 'it has no IPv4 address; connect it to a network' };
   const first = (candidates: readonly string[], reason: string): Reached => {
-    const [address] = candidates.flatMap((name) => addresses.get(name) ?? []);
-    return address === undefined ? { reason: `${reason}; it is in ${names.join(', ')}` } : { address, port };
+    const [found] = candidates.flatMap((name) => addresses.get(name) ?? []);
+    if (found === undefined) return { reason: `${reason}; it is in ${names.join(', ')}` };
+    const { Aliases, DNSNames, IPAddress: address } = found;
+    const id = shortId(owner.Id);
+    // The engines of other hosts may not know the id.
+    const isInDns = hostAddress === '' && [...Aliases, ...DNSNames].includes(id);
+    return { address, port, ...(isInDns && { name: containerEndpointName(id) }) };
   };
   const shared = [...addressesOf(own && ownerOf(own, containers)).keys()];
   const wanted = labelled ?? network;
@@ -65,9 +75,9 @@ function ownerOf(container: Container, containers: Surroundings['containers']): 
 }
 
 /** By network, sorted by name. */
-function addressesOf(container: Container | undefined): ReadonlyMap<string, string> {
+function addressesOf(container: Container | undefined): ReadonlyMap<string, Attachment> {
   const networks = Object.entries(container?.NetworkSettings.Networks ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
-  return new Map(networks.flatMap(([name, { IPAddress }]) => (IPAddress === '' ? [] : [[name, IPAddress]])));
+  return new Map(networks.filter(([, { IPAddress }]) => IPAddress !== ''));
 }
 
 function publishedAt({ NetworkSettings }: Container, port: number, hostAddress: string): Reached {

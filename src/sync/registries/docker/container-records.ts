@@ -3,7 +3,7 @@ import { hostKey } from '../../../domain/instances/host.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Original, type SourceRecord, omitted } from '../../connector.ts';
 import { addressOf, type Surroundings } from './container-address.ts';
-import { type Container, serviceLabel } from './docker-api.ts';
+import { type Container, serviceLabel, shortId } from './docker-api.ts';
 
 interface LabelRule {
   readonly isValid: (value: string) => boolean;
@@ -46,10 +46,6 @@ const labelRules: ReadonlyMap<string, LabelRule> = new Map<string, LabelRule>([
 export interface RecordContext extends Surroundings {
   /** The name of the sync. */
   readonly name: string;
-}
-
-export function shortId(id: string): string {
-  return id.slice(0, 12);
 }
 
 /** @returns The service and the record of a container that has the service label. */

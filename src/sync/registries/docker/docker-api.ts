@@ -28,7 +28,14 @@ const container = z.object({
   }),
   HostConfig: z.object({ NetworkMode: maybeText }),
   NetworkSettings: z.object({
-    Networks: maybeMap(z.object({ IPAddress: maybeText })),
+    Networks: maybeMap(
+      z.object({
+        IPAddress: maybeText,
+        // The short id has moved from one to the other in API 1.45.
+        Aliases: maybeList(z.string()),
+        DNSNames: maybeList(z.string()),
+      }),
+    ),
     Ports: maybeMap(maybeList(z.object({ HostIp: maybeText, HostPort: maybeText }))),
   }),
 });
@@ -41,6 +48,10 @@ const event = z.object({
 
 export type Container = z.output<typeof container>;
 export type DockerEvent = z.output<typeof event>;
+
+export function shortId(id: string): string {
+  return id.slice(0, 12);
+}
 
 const socketAdvice: ReadonlyMap<unknown, string> = new Map([
   ['ENOENT', 'start Docker, mount its socket into this container, or set DOCKER_HOST'],

@@ -1,9 +1,9 @@
 import { linkSignals } from '../../../client/linked-signal.ts';
 import { byService, type Source, type SourceUpdate } from '../../connector.ts';
 import type { Remote } from '../remote-http.ts';
-import { recordOf, shortId } from './container-records.ts';
+import { recordOf } from './container-records.ts';
 import { ContainerWatch } from './container-watch.ts';
-import { DockerApi, serviceLabel } from './docker-api.ts';
+import { DockerApi, serviceLabel, shortId } from './docker-api.ts';
 import { ownContainerIds } from './own-container.ts';
 import { StopSignals } from './stop-signals.ts';
 

@@ -1,0 +1,65 @@
+// Docker's DNS is faked here. test/release/deployment/docker-page.test.ts has a real one.
+import dns from 'node:dns';
+import { createServer, get } from 'node:http';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { startCluster } from '../../kit/cluster/test-cluster.ts';
+import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
+import { ChattyClient, ChattyService } from '../../kit/support/gateway/chatty-service.ts';
+import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
+
+const cluster = await startCluster();
+const container = '123456789012';
+const failing = (code: string) => () => Promise.reject(Object.assign(new Error(code), { code }));
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** Whether a plain call, an upgrade and a gRPC call reach the address of the container. */
+async function reached(): Promise<readonly boolean[]> {
+  const hosts = new Set<string | undefined>();
+  const instance = createServer(({ headers }, response) => (hosts.add(headers.host), response.end()));
+  instance.on('upgrade', (_, socket) => socket.end('HTTP/1.1 200 OK\r\n\r\n'));
+  const port = await listen(instance);
+  cleanUp(() => instance.close().closeAllConnections());
+  const endpoint = `--id a --persistent --endpoint docker-${container}=`;
+  await cluster.must(`register web ${endpoint}http://127.0.0.1:${port}`);
+  await cluster.must(`register greeter ${endpoint}grpc://127.0.0.1:${(await ChattyService.start()).port}`);
+  const gateway = await startGateway(cluster.servers, { anonymous: true, services: { '*': {} } });
+  const isOk = (headers: Record<string, string>): Promise<boolean> =>
+    new Promise((resolve) =>
+      get(`${gateway.url}/web/`, { headers }, (each) => resolve(each.resume().statusCode === 200)),
+    );
+  const results = await Promise.all([
+    isOk({}),
+    isOk({ connection: 'upgrade', upgrade: 'echo' }),
+    new ChattyClient(gateway.port).call('echo', Buffer.from('hi')).then(
+      () => true,
+      () => false,
+    ),
+  ]);
+  // Development servers reject unknown host names.
+  expect([...hosts]).toEqual(results[0] ? [`127.0.0.1:${port}`] : []);
+  return results;
+}
+
+describe("a gateway that calls a container's address", () => {
+  it.each([
+    ['the container has it', true, () => Promise.resolve(['127.0.0.1'])],
+    ['the engine is down', true, failing(dns.CONNREFUSED)],
+    ['the container has another', false, () => Promise.resolve(['127.0.0.2'])],
+    ['the container has ended', false, failing(dns.NOTFOUND)],
+    ['the outer name servers fail for an ended container', false, failing(dns.SERVFAIL)],
+  ])('in a Docker network, if %s: %s', async (_, isCalled, resolve) => {
+    vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.11']);
+    const asked = vi.spyOn(dns.promises.Resolver.prototype, 'resolve4').mockImplementation(resolve);
+    expect(await reached()).toEqual([isCalled, isCalled, isCalled]);
+    expect(asked).toHaveBeenCalledWith(container);
+  });
+
+  it('asks nobody outside of one', async () => {
+    vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.1']);
+    const asked = vi.spyOn(dns.promises.Resolver.prototype, 'resolve4').mockImplementation(failing(dns.NOTFOUND));
+    expect(await reached()).toEqual([true, true, true]);
+    expect(asked).not.toHaveBeenCalled();
+  });
+});
