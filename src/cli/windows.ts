@@ -31,7 +31,7 @@ export function checkWindows(action: Command, hasCommand: boolean): void {
 
 function posixPartOf(action: Command, hasCommand: boolean): string | undefined {
   const path = pathOf(action);
-  if (posixCommands.has(path)) return path;
+  if (posixCommands.has(path) && action.getOptionValue('intoRunning') === undefined) return path;
   if (path === 'rollout' && action.getOptionValue('check') !== undefined) return 'rollout --check';
   return hasCommand ? `${path} with a command after --` : undefined;
 }

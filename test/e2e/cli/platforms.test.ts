@@ -96,6 +96,7 @@ describe('as Windows', () => {
   it('saves a snapshot, although no directory can be synced', async () => {
     await must('win32', `snapshot save ${scratch.file('saved')}`);
     expect(await start('win32', `snapshot verify ${scratch.file('saved')}`).exitCode).toBe(0);
+    await must('win32', `snapshot restore ${scratch.file('saved')} --into-running --dry-run`);
   });
 
   it('the library writes its cache', async () => {
