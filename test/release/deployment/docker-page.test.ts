@@ -111,27 +111,25 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     report(command, responses);
   });
 
-  it.each(['runs', 'is down'])(
-    'gives no call of web to the next holder of its address, while the sync %s',
-    async (sync) => {
-      const [id = ''] = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).split('\n');
-      const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
-      const address = (await sandbox.outputOf(seven(`docker inspect --format '${format}' ${id}`))).trim();
-      // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
-      const replace = `docker kill ${sync === 'runs' ? '' : 'shop-sync-1'} ${id}
-      docker compose up --detach --wait --no-recreate --scale stock=6 stock
-      curl --silent --fail http://${address}:8080/
-      rollcall resolve web
-      docker start shop-sync-1`;
-      const responses = await postDuring(sandbox, seven, async () => {
-        expect((await sandbox.outputOf(terminal(replace))).includes(`${address}:8080`)).toBe(sync === 'is down');
-        await expectSoon(terminal('rollcall resolve stock'), (output) => expect(output).toContain(`${address}:8080`));
-      });
-      report(`reused address, the sync ${sync}`, responses);
-      await sandbox.outputOf(terminal(`docker compose up --detach --no-recreate stock; docker start ${id}`));
-      await expectCallable(2);
-    },
-  );
+  it.each([
+    ['runs', '', 503],
+    ['is down', 'shop-sync-1', 502],
+  ])('gives no call of web to the next holder of its address, while the sync %s', async (state, sync, status) => {
+    const ids = (await sandbox.outputOf(terminal('docker compose ps --quiet web'))).trim().replaceAll('\n', ' ');
+    const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}';
+    const addresses = await sandbox.outputOf(seven(`docker inspect --format '${format}' ${ids}`));
+    // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
+    await sandbox.outputOf(terminal('docker compose create --no-recreate --scale stock=6 stock'));
+    const responses = await postDuring(sandbox, seven, async () => {
+      await sandbox.outputOf(terminal(`docker kill ${sync} ${ids}; docker compose start stock`));
+      const callEach = `for each in ${addresses.replaceAll('\n', '')}; do curl --silent -m 1 $each:8080 || :; done`;
+      await expectSoon(seven(callEach), (output) => expect(output).not.toBe(''));
+      expect(await sandbox.outputOf(seven('curl --silent http://127.0.0.1:7404/web/'))).toContain(`"status":${status}`);
+    });
+    report(`reused address, the sync ${state}`, responses);
+    await sandbox.outputOf(terminal(`docker compose up --detach --no-recreate stock; docker start ${sync} ${ids}`));
+    await expectCallable(2);
+  });
 
   it.each([false, true])('serves again after a restart of the engine; live-restore: %s', async (isLive) => {
     const startOf = () => sandbox.outputOf(terminal('docker inspect --format {{.State.StartedAt}} shop-sync-1'));
