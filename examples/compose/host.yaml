@@ -5,7 +5,6 @@ x-rollcall: &rollcall
   image: ${ROLLCALL_IMAGE:-rollcall}
   restart: unless-stopped
   cap_drop: [ALL]
-  secrets: [ca, token]
   environment:
     ROLLCALL_SERVER: ${MEMBERS:?list the members, such as 10.0.0.1:7400,10.0.0.2:7400}
     ROLLCALL_CA: /run/secrets/ca
@@ -15,12 +14,14 @@ services:
   sync:
     <<: *rollcall
     command: sync --docker --host-address ${HOST_ADDRESS:?name the address at which the other hosts reach this one}
+    secrets: [ca, { source: sync, target: token }]
     user: "0"
     volumes: ["/var/run/docker.sock:/var/run/docker.sock"]
 
   gateway:
     <<: *rollcall
     command: gateway --listen 0.0.0.0:7404 --anonymous --all-services --reject-other-sites
+    secrets: [ca, { source: gateway, target: token }]
     ports: ["127.0.0.1:7404:7404"]
 
   # Docker chooses a free port of the host for each container.
@@ -34,4 +35,5 @@ services:
 
 secrets:
   ca: { file: credentials/ca.crt }
-  token: { file: credentials/token }
+  sync: { file: credentials/sync }
+  gateway: { file: credentials/gateway }
