@@ -19,6 +19,8 @@ import {
 export interface ClusterHost {
   /** The local cluster's id. */
   readonly ownId: () => string;
+  /** Whether a loopback address of that cluster would reach a wrong program here. */
+  readonly skipsLoopback: () => boolean;
   /** Limits the number of watched services. */
   readonly quota: SharedQuota;
   /** The cluster has been unreachable for some seconds, or is back: then the problem is ''. */
@@ -89,7 +91,9 @@ export class RemoteCluster implements RemoteConnectionListener {
     const { instances } = followed.copy;
     const ageMs = instances === undefined ? 0 : this.#ageOf(followed);
     const problem =
-      this.#line.problem || followed.problem || (instances === undefined ? 'it has not responded yet' : '');
+      this.#line.problem ||
+      followed.problem ||
+      (instances === undefined ? 'it has not responded yet' : followed.copy.problem);
     const [isPending, isUnheard] = [followed.pending !== undefined, instances === undefined && followed.problem === ''];
     return { instances, isPending, isUnheard, isStale: followed.wasStale, ageMs, problem };
   }
@@ -208,7 +212,7 @@ export class RemoteCluster implements RemoteConnectionListener {
       return known;
     }
     const times = { requestedMs: nowMs, eventMs: nowMs, currentMs: Number.NEGATIVE_INFINITY };
-    const copy = new RemoteCopy(name);
+    const copy = new RemoteCopy(name, this.#host.skipsLoopback);
     const followed: Followed = {
       holding: undefined,
       isPinned: false,

@@ -1,4 +1,5 @@
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
 import { encodeDrain } from '../../core/state-machine/codecs/condition-codec.ts';
 import { writeView } from '../../core/state-machine/codecs/view-codec.ts';
 import { checkSpec } from '../api/registry/parse-spec.ts';
@@ -22,6 +23,8 @@ const drained = encodeDrain({
 /** The last known good instances of one remote service. Batches are applied atomically. */
 export class RemoteCopy {
   readonly name: ServiceName;
+  readonly #skipsLoopback: () => boolean;
+  #hasSkipped = false;
   /** The sizes of the cached instances and of the incomplete batch. */
   #bytes = { kept: 0, coming: 0 };
   #views: Map<string, Uint8Array> | undefined;
@@ -31,8 +34,14 @@ export class RemoteCopy {
   #resume = { revision: 0, clusterId: '' };
   #changedAt = 0;
 
-  constructor({ namespace, service }: ServiceName) {
+  constructor({ namespace, service }: ServiceName, skipsLoopback: () => boolean) {
     this.name = { namespace, service };
+    this.#skipsLoopback = skipsLoopback;
+  }
+
+  /** Why instances may be missing; '': none are. */
+  get problem(): string {
+    return this.#hasSkipped ? 'instances at a loopback address are left out; register a reachable address there' : '';
   }
 
   get bytes(): number {
@@ -101,7 +110,9 @@ export class RemoteCopy {
   #note({ instance, key, kind }: rollcall.v1.WatchEvent.$Properties): void {
     const isPut = kind === WatchEventKind.WATCH_EVENT_KIND_PUT;
     const { id, view } = isPut ? checkedView(instance ?? {}, this.name) : { id: key?.id ?? '', view: undefined };
-    this.#coming.set(id, view);
+    const isSkipped = isLoopback(instance?.spec?.endpoints?.[0]?.address ?? '') && this.#skipsLoopback();
+    this.#hasSkipped ||= isSkipped;
+    this.#coming.set(id, isSkipped ? undefined : view);
     // An entry costs memory even if it is empty.
     this.#bytes.coming += (view?.length ?? id.length) + 32;
     const { serviceBytesMax } = remoteLimits;

@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { unlessRejected } from '../routing/cluster-view.ts';
 import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../routing/remote-types.ts';
 import type { Clock } from '../../base/clock.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
 import { pemParts } from '../../base/text/pem.ts';
 import type { Quotas } from '../../domain/limits/shared-quota.ts';
+import { hostOf } from '../../client/connection/addresses.ts';
 import type { ClientTls } from '../../client/connection/client-tls.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import {
@@ -127,6 +129,8 @@ export class Remotes implements RemoteSource {
     const { onContact, quotas, replica } = this.#options;
     return {
       ownId: () => replica.clusterId,
+      skipsLoopback: () =>
+        this.isOverlay && !this.#known.get(name)?.record.servers.some((server) => isLoopback(hostOf(server))),
       quota: quotas().create(`remote_services:${name}`, remoteLimits.servicesMax),
       onContact: (problem) => onContact?.(name, problem),
     };

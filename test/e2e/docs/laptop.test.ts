@@ -55,6 +55,16 @@ it('docs/guides/laptop.md works as written', async () => {
     command: `until rollcall remote list | grep 'other .*as anonymous'; do sleep 0.2; done`,
     output: undefined,
   });
+  // This spelling of 127.0.0.1 stands for another machine, whose loopback addresses mean nothing here.
+  const far = await startCluster();
+  await far.must('register cart --id a --persistent --endpoint main=http://127.0.0.1:1');
+  await far.must('register cart --id b --persistent --endpoint main=http://192.0.2.1:1');
+  const farServers = far.servers.replace('127.0.0.1', '[::ffff:7f00:1]');
+  await reader.type({ command: `rollcall remote add far --servers '${farServers}'`, output: undefined });
+  await reader.type({
+    command: 'rollcall fallback cart far && rollcall fallback cart',
+    output: ['...', '...1 can be called there; instances at a loopback address are left out...'],
+  });
   await reader.stop('rollcall run ');
   await expectCall('web', 'shared web');
   expect((await shared.client().discover({ service: 'web' })).instances).toMatchObject([{ id: 'a' }]);

@@ -27,7 +27,12 @@ function open() {
   };
   const quota = new SharedQuota(remoteLimits.servicesMax);
   const contacts: string[] = [];
-  const host = { ownId: () => 'own', quota, onContact: (problem: string) => void contacts.push(problem) };
+  const host = {
+    ownId: () => 'own',
+    skipsLoopback: () => false,
+    quota,
+    onContact: (problem: string) => void contacts.push(problem),
+  };
   const cluster = new RemoteCluster({ servers: ['far:1'], connect: async () => ({ channel }), clock }, host);
   const pass = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= 1_000) {
