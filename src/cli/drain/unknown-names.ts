@@ -15,7 +15,8 @@ export function unlessRejected<Result>(request: Promise<Result>): Promise<Result
 
 /** `; did you mean …?`, or '' if no known name is near. */
 export function nearMatchText(name: string, known: readonly string[]): string {
-  const bare = (text: string): string => text.replace(/^v(?=\d)/i, '').replace(/(?:\.0)+$/, '');
+  // Versions differ in a leading v or in zeros, and a sync appends its registry to an id.
+  const bare = (text: string): string => text.replace(/^v(?=\d)|(?:\.0)+$|@.*/gi, '');
   const near = known.find((each) => bare(each) === bare(name)) ?? misspelt(name, known.filter(Boolean));
   return near === undefined ? '' : `; did you mean ${near}?`;
 }

@@ -20,17 +20,22 @@ export interface PolicyKind {
 export async function showPolicies(
   client: RollcallClient,
   context: CliContext,
-  { noun, textOf }: PolicyKind,
+  kind: PolicyKind,
   { history = false, service }: { readonly service: string | undefined; readonly history?: boolean | undefined },
 ): Promise<void> {
   const { namespace, output } = context;
+  const { noun, textOf } = kind;
   const { header, policies: all } = await client.listPolicies({ namespace, service, history });
   const policies = inListedNamespace(
     context,
     all.filter((policy) => textOf(policy) !== undefined),
   );
   if (output.format === 'json') return output.json('rollcall.policies.v1', { policies, ...header });
-  if (policies.length === 0) return output.message(`${service ?? 'no service'} has ${service ? 'no' : 'a'} ${noun}`);
+  if (policies.length === 0) {
+    if (service === undefined) return output.message(`no service has a ${noun}`);
+    const inherited = await inheritedText(client, context, kind, service);
+    return output.message(`${service} has no ${noun}${inherited && ` of its own; that of '*' applies: ${inherited}`}`);
+  }
   const nowMs = new SystemClock().wallMs();
   const rows = policies.map((policy) => [
     ...serviceCells(context, policy),
@@ -59,14 +64,23 @@ export async function showPolicySet(
 /** After the removal of a service's own policy, says if that of its namespace applies instead. */
 export async function noteInherited(
   client: RollcallClient,
-  { namespace, output }: CliContext,
-  { noun, textOf }: PolicyKind,
+  context: CliContext,
+  kind: PolicyKind,
   service: string,
 ): Promise<void> {
+  const text = await inheritedText(client, context, kind, service);
+  if (text !== '') context.output.message(`warning: the ${kind.noun} of '*' applies to ${service}: ${text}`);
+}
+
+async function inheritedText(
+  client: RollcallClient,
+  { namespace }: CliContext,
+  { textOf }: PolicyKind,
+  service: string,
+): Promise<string> {
   const policies = service === '*' ? [] : ((await unlessRejected(client.listPolicies({ namespace })))?.policies ?? []);
   const shared = policies.filter((each) => each.namespace === namespace && each.service === '*');
-  const text = shared.map(textOf).find(Boolean);
-  if (text !== undefined) output.message(`warning: the ${noun} of '*' applies to ${service}: ${text}`);
+  return shared.map(textOf).find(Boolean) ?? '';
 }
 
 type Named = Pick<TrafficPolicy, 'namespace' | 'service'>;

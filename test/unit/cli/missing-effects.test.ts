@@ -28,6 +28,9 @@ describe('a route', () => {
 
 it('a mistyped name gets a warning with the near match', async () => {
   const shop = await Shop.start('1.1.0');
+  const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.9', port: 80 }];
+  const instance = { service: 'web', id: '3fa9c1d@docker-seven', endpoints };
+  await shop.client.register({ instance, lifetime: { persistent: true } });
   const service = 'warning: wbe has no instance; did you mean web?';
   for (const [line, text] of [
     ['route wbe v2=10', service],
@@ -37,6 +40,7 @@ it('a mistyped name gets a warning with the near match', async () => {
     ['deregister wbe --id web-1', service],
     ['drain web --version v1.1.0', 'matches --version v1.1.0; did you mean 1.1.0?'],
     ['drain web --id web1 --undo', 'did you mean web-1?'],
+    ['drain web --id 3fa9c1d', 'did you mean 3fa9c1d@docker-seven?'],
     ['deregister web --id web1', 'did you mean web-1?'],
   ] as const) {
     expect([line, await shop.run(line)]).toEqual([line, outcome(exitCodes.ok, text)]);
