@@ -65,7 +65,7 @@ describe('labels', () => {
     const labels = { 'rollcall.port': '9000', 'rollcall.protocol': 'grpc', 'rollcall.version': 'v2' };
     expect(await lineOf(labelled({ ...labels, 'rollcall.tags': 'a, b,' }))).toBe('web/a grpc://172.18.0.2:9000 up');
     expect(updates[0]?.services.get('web')).toMatchObject([
-      { version: 'v2', tags: ['a', 'b'], place: 'container a', metadata: { 'rollcall-host': 'there' } },
+      { version: 'v2', tags: ['a', 'b'], place: 'container a', metadata: { 'rollcall-host': 'there', version: 'v2' } },
     ]);
     docker.emit('plain', 'start');
     docker.emit('a', 'die');

@@ -70,10 +70,13 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
   });
 
   it('deploys without losing a call', async () => {
+    const similar = '--name shop-webhooks-1 --label rollcall.version=1.0.0 --network none';
+    await sandbox.outputOf(seven(`docker run --detach ${similar} node:22-alpine node -e 'setInterval(Date, 1e6)'`));
     const responses = await postDuring(sandbox, seven, () => sandbox.slowOutputOf(terminal(block('remove_web'))));
     console.log('deployment', responses);
     expect(Object.keys(responses.counts)).toEqual([served('1.0.0'), served('1.1.0')]);
     expect(await sandbox.outputOf(terminal('docker compose ps --all --quiet web'))).toMatch(/^(?:\w+\n){2}$/);
+    await sandbox.outputOf(seven('docker kill shop-webhooks-1'));
   });
 
   it('rolls out without losing a call', async () => {

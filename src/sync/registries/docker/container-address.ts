@@ -57,7 +57,7 @@ export function addressOf(container: Container, port: number, surroundings: Surr
       `connect it and the sync to the network ${wanted}, or name another in the label rollcall.network`,
     );
   }
-  if (shared.length > 0) return first(shared, 'connect it to a network of the sync, or set the label rollcall.network');
+  if (shared.length > 0) return first(shared, 'connect it to a network of the sync, or the sync to one of its own');
   return first(
     names.length === 1 ? names : [],
     "name its callers' network in the label rollcall.network, or by --network",

@@ -75,6 +75,7 @@ export function recordOf(
   }
   const reached = addressOf(container, Number(port), context);
   if ('reason' in reached) return skipped(reached.reason);
+  const version = Labels['rollcall.version'];
   return [
     service,
     {
@@ -82,10 +83,14 @@ export function recordOf(
       endpoints: [{ name: 'main', protocol: Labels['rollcall.protocol'] ?? 'http', ...reached }],
       status: isStopping ? 'draining' : statusOf(container),
       place: `container ${name}`,
-      version: Labels['rollcall.version'],
+      version,
       tags: tagsIn(Labels['rollcall.tags'] ?? ''),
-      // The address of a container does not identify its machine.
-      metadata: { [hostKey]: context.hostAddress || context.name },
+      metadata: {
+        // The address of a container does not identify its machine.
+        [hostKey]: context.hostAddress || context.name,
+        // Many tags of images are no semantic versions, so a version range cannot select them.
+        ...(version && { version }),
+      },
     },
   ];
 }
