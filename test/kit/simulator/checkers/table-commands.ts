@@ -8,7 +8,19 @@ import type { SettingOperation, SettingsChange } from '../types.ts';
 const operationKinds = ['put', 'delete', 'restore'] as const;
 const lockKinds = ['lock', 'unlock', 'release'] as const;
 const lockOutcomes = ['held', 'waiting', 'taken', 'released', 'absent', 'lease-absent'] as const;
-const policyForms = ['route', 'tls', 'fallback', 'remote', 'fail-open', 'warm-up', 'zones', 'guarded-route'] as const;
+const policyForms = [
+  'route',
+  'tls',
+  'fallback',
+  'remote',
+  'fail-open',
+  'warm-up',
+  'zones',
+  'guarded-route',
+  'callers',
+  'trust',
+  'measured-route',
+] as const;
 const guardStates = ['watching', 'rolled-back', 'promoted'] as const;
 
 export interface SettingsResult {
@@ -112,9 +124,11 @@ export type LoggedPolicy = { readonly path: string } & (
 export function readPolicy(reader: WireReader): LoggedPolicy {
   const isForgotten = reader.byte() === 1;
   const path = `${reader.sizedString()}/${reader.sizedString()}`;
-  const form = isForgotten ? undefined : policyForms[reader.byte()];
+  // An unknown form must not pass as `other`, or a new form of routes would hide them from the checkers.
+  const form = isForgotten ? undefined : must(policyForms[reader.byte()], 'form of a policy');
   if (form === 'warm-up') return { path, kind: form, durationMs: reader.varint() };
-  if (form !== 'route' && form !== 'guarded-route') return { path, kind: form === 'fail-open' ? form : 'other' };
+  if (form !== 'route' && form !== 'guarded-route' && form !== 'measured-route')
+    return { path, kind: form === 'fail-open' ? form : 'other' };
   const share = (): LoggedShare => ({ version: reader.sizedString(), percent: reader.varint() });
   const shares = listIn(reader, share);
   if (form === 'route') return { path, kind: 'route', shares };
