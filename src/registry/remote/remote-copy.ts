@@ -24,7 +24,8 @@ const drained = encodeDrain({
 export class RemoteCopy {
   readonly name: ServiceName;
   readonly #skipsLoopback: () => boolean;
-  #hasSkipped = false;
+  /** The ids of the instances that are left out for that reason. */
+  readonly #skipped = new Set<string>();
   /** The sizes of the cached instances and of the incomplete batch. */
   #bytes = { kept: 0, coming: 0 };
   #views: Map<string, Uint8Array> | undefined;
@@ -41,7 +42,9 @@ export class RemoteCopy {
 
   /** Why instances may be missing; '': none are. */
   get problem(): string {
-    return this.#hasSkipped ? 'instances at a loopback address are left out; register a reachable address there' : '';
+    return this.#skipped.size > 0
+      ? 'instances at a loopback address are left out; register a reachable address there'
+      : '';
   }
 
   get bytes(): number {
@@ -89,6 +92,7 @@ export class RemoteCopy {
     if (!(isWhole || fits) || !/^(?:[0-9a-f]{32})?$/.test(clusterId))
       throw new Error('a batch that does not follow the last one');
     checkedUint(toRevision);
+    if (isWhole && this.#coming.size === 0) this.#skipped.clear();
     for (const event of events) this.#note(event);
     if (more) return false;
     this.#resume = { revision: toRevision, clusterId };
@@ -111,7 +115,8 @@ export class RemoteCopy {
     const isPut = kind === WatchEventKind.WATCH_EVENT_KIND_PUT;
     const { id, view } = isPut ? checkedView(instance ?? {}, this.name) : { id: key?.id ?? '', view: undefined };
     const isSkipped = isLoopback(instance?.spec?.endpoints?.[0]?.address ?? '') && this.#skipsLoopback();
-    this.#hasSkipped ||= isSkipped;
+    if (isSkipped) this.#skipped.add(id);
+    else this.#skipped.delete(id);
     this.#coming.set(id, isSkipped ? undefined : view);
     // An entry costs memory even if it is empty.
     this.#bytes.coming += (view?.length ?? id.length) + 32;

@@ -129,8 +129,10 @@ export class Remotes implements RemoteSource {
     const { onContact, quotas, replica } = this.#options;
     return {
       ownId: () => replica.clusterId,
-      skipsLoopback: () =>
-        this.isOverlay && !this.#known.get(name)?.record.servers.some((server) => isLoopback(hostOf(server))),
+      skipsLoopback: () => {
+        const { gateway = '', servers = [] } = this.#known.get(name)?.record ?? {};
+        return this.isOverlay && gateway === '' && !servers.some((server) => isLoopback(hostOf(server)));
+      },
       quota: quotas().create(`remote_services:${name}`, remoteLimits.servicesMax),
       onContact: (problem) => onContact?.(name, problem),
     };

@@ -65,6 +65,8 @@ it('docs/guides/laptop.md works as written', async () => {
     command: 'rollcall fallback cart far && rollcall fallback cart',
     output: ['...', '...1 can be called there; instances at a loopback address are left out...'],
   });
+  await far.must('deregister cart --id a');
+  await reader.type({ command: 'while rollcall fallback cart | grep loopback; do sleep 0.2; done', output: undefined });
   await reader.stop('rollcall run ');
   await expectCall('web', 'shared web');
   expect((await shared.client().discover({ service: 'web' })).instances).toMatchObject([{ id: 'a' }]);
