@@ -1,12 +1,15 @@
 // Docker gives the address of an ended container to the next one, also while no sync runs, as after a reboot. So a
 // gateway in a Docker network asks Docker's DNS before each new connection whether the container still has the address.
 import dns from 'node:dns';
-import { isIPv4, type LookupFunction } from 'node:net';
+import { BlockList, isIPv4, type LookupFunction } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { callbackify } from 'node:util';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
-import { retryLimits } from '../domain/balance/retries.ts';
 import { containerIn } from '../domain/instances/container-endpoint.ts';
 
 const dockerNameServer = '127.0.0.11';
+/** Leaves time to connect if the engine hangs, although Node.js may notice a timeout only after twice as long. */
+const queryMsMax = 750;
 const containerHost = /^([0-9a-f]{12})\.([\d.]+)\.container\.invalid$/;
 
 /**
@@ -22,21 +25,41 @@ export function hostOf({ address, identity, name, protocol }: PickedEndpoint): s
 export const lookUpHost: LookupFunction = (host, options, done) => {
   const [, container, address = ''] = containerHost.exec(host) ?? [];
   if (container === undefined) return dns.lookup(host, options, done);
-  void hasAddress(container, address).then((has) => {
-    if (has) done(null, options.all === true ? [{ address, family: 4 }] : address, 4);
-    else
-      done(Object.assign(new Error(`Docker's DNS has no container ${container} there`), { code: 'NO_CONTAINER' }), []);
-  });
+  callbackify(checkAddress)(container, address, (error) =>
+    done(error, options.all === true ? [{ address, family: 4 }] : address, 4),
+  );
 };
 
-/** True if Docker cannot be asked: outside its networks, or while the engine is down and so starts no container. */
-async function hasAddress(container: string, address: string): Promise<boolean> {
-  if (!dns.getServers().includes(dockerNameServer)) return true;
+/** Throws if Docker names the network of the address, and the container does not have that address in it. */
+async function checkAddress(container: string, address: string): Promise<void> {
+  const own = dns.getServers().includes(dockerNameServer) ? ownAddressBeside(address) : undefined;
+  if (own === undefined) return;
   // A resolver that is used again may cache, and Docker's records have a TTL of ten minutes.
-  const resolver = new dns.promises.Resolver({ timeout: retryLimits.connectMsMax, tries: 1 });
+  const resolver = new dns.promises.Resolver({ timeout: queryMsMax, tries: 1 });
   resolver.setServers([dockerNameServer]);
-  return resolver.resolve4(container).then(
-    (addresses) => addresses.includes(address),
-    (error: NodeJS.ErrnoException) => error.code === dns.CONNREFUSED,
-  );
+  const networks = await networkNames(resolver, own);
+  for (const network of networks) {
+    // Without the network, Docker returns only the address in the first one that both containers share.
+    const addresses = await resolver.resolve4(`${container}.${network}`).catch((): string[] => []);
+    if (addresses.includes(address)) return;
+  }
+  if (networks.length > 0)
+    throw Object.assign(new Error(`Docker's DNS has no container ${container} there`), { code: 'NO_CONTAINER' });
+}
+
+/** The possible names of the network of an own address. None while the engine is silent, and so starts no container. */
+async function networkNames(resolver: dns.promises.Resolver, own: string): Promise<readonly string[]> {
+  const [name = ''] = await resolver.resolvePtr(`${own.split('.').reverse().join('.')}.in-addr.arpa`).catch(() => []);
+  // It is CONTAINER.NETWORK, and both may have dots.
+  return Array.from(name.matchAll(/\./g), ({ index }) => name.slice(index + 1));
+}
+
+function ownAddressBeside(address: string): string | undefined {
+  const all = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+  return all.find((own) => {
+    if (own.family !== 'IPv4' || own.cidr === null) return false;
+    const subnet = new BlockList();
+    subnet.addSubnet(own.address, Number(own.cidr.split('/')[1]));
+    return subnet.check(address);
+  })?.address;
 }

@@ -1,7 +1,9 @@
 // Docker's DNS is faked here. test/release/deployment/docker-page.test.ts has a real one.
 import dns from 'node:dns';
 import { createServer, get } from 'node:http';
+import { promisify } from 'node:util';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { lookUpHost } from '../../../src/gateway/container-addresses.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
@@ -43,23 +45,35 @@ async function reached(): Promise<readonly boolean[]> {
 }
 
 describe("a gateway that calls a container's address", () => {
+  const { prototype } = dns.promises.Resolver;
+  const named = (name: string) => () => Promise.resolve([name]);
+  const [inShop, own] = [named('gateway.shop'), named('127.0.0.1')];
+
   it.each([
-    ['the container has it', true, () => Promise.resolve(['127.0.0.1'])],
-    ['the engine is down', true, failing(dns.CONNREFUSED)],
-    ['the container has another', false, () => Promise.resolve(['127.0.0.2'])],
-    ['the container has ended', false, failing(dns.NOTFOUND)],
-    ['the outer name servers fail for an ended container', false, failing(dns.SERVFAIL)],
-  ])('in a Docker network, if %s: %s', async (_, isCalled, resolve) => {
+    ['the container has it', true, inShop, own],
+    ['the name of the gateway has a dot', true, named('my.gateway.shop'), own],
+    ['the engine is down', true, failing(dns.CONNREFUSED), failing(dns.CONNREFUSED)],
+    ['the engine hangs', true, failing(dns.TIMEOUT), failing(dns.TIMEOUT)],
+    ['the container has another', false, inShop, named('127.0.0.2')],
+    ['the container has ended', false, inShop, failing(dns.NOTFOUND)],
+    ['the outer name servers are silent about an ended container', false, inShop, failing(dns.TIMEOUT)],
+  ])('in a Docker network, if %s: %s', async (_, isCalled, ofGateway, ofContainer) => {
     vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.11']);
-    const asked = vi.spyOn(dns.promises.Resolver.prototype, 'resolve4').mockImplementation(resolve);
+    const asked = vi.spyOn(prototype, 'resolvePtr').mockImplementation(ofGateway);
+    vi.spyOn(prototype, 'resolve4').mockImplementation((name) =>
+      name === `${container}.shop` ? ofContainer() : failing(dns.NOTFOUND)(),
+    );
     expect(await reached()).toEqual([isCalled, isCalled, isCalled]);
-    expect(asked).toHaveBeenCalledWith(container);
+    expect(asked).toHaveBeenCalledWith('1.0.0.127.in-addr.arpa');
   });
 
-  it('asks nobody outside of one', async () => {
-    vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.1']);
-    const asked = vi.spyOn(dns.promises.Resolver.prototype, 'resolve4').mockImplementation(failing(dns.NOTFOUND));
-    expect(await reached()).toEqual([true, true, true]);
+  it.each([
+    ['outside of Docker', '127.0.0.1', '127.0.0.1'],
+    ['about another network', '127.0.0.11', '240.0.0.1'],
+  ])('asks nobody %s', async (_, server, address) => {
+    vi.spyOn(dns, 'getServers').mockReturnValue([server]);
+    const asked = vi.spyOn(prototype, 'resolvePtr').mockImplementation(inShop);
+    expect(await promisify(lookUpHost)(`${container}.${address}.container.invalid`, {})).toBe(address);
     expect(asked).not.toHaveBeenCalled();
   });
 });

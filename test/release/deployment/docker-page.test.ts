@@ -134,6 +134,23 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     await expectCallable(2);
   });
 
+  it('calls a container in a second network, also while the engine hangs', async () => {
+    // Docker's DNS prefers the first network by name.
+    const labels = '--label rollcall.service=both --label rollcall.port=8080 --label rollcall.network=shop_default';
+    await sandbox.outputOf(
+      terminal(`docker network create a; docker network connect a shop-gateway-1
+        docker create --name both --network a ${labels} -v $PWD/shop:/shop node:22-alpine node /shop/stock.mjs
+        docker network connect shop_default both; docker start both`),
+    );
+    const call = "curl --fail --silent -m 9 -H 'Connection: upgrade' -H 'Upgrade: new' http://127.0.0.1:7404/both/";
+    await eventually(() => sandbox.outputOf(seven(call)));
+    await sandbox.outputOf('kill -STOP $(cat /run/seven.pid)');
+    // An upgrade always needs a new connection.
+    const resume = () => sandbox.outputOf('kill -CONT $(cat /run/seven.pid)');
+    expect(await sandbox.outputOf(seven(call)).finally(resume)).toContain('7');
+    await sandbox.outputOf(seven('docker rm --force both; docker network disconnect a shop-gateway-1'));
+  });
+
   it.each([false, true])('serves again after a restart of the engine; live-restore: %s', async (isLive) => {
     const startOf = () => sandbox.outputOf(terminal('docker inspect --format {{.State.StartedAt}} shop-sync-1'));
     const before = await startOf();
