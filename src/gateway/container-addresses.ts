@@ -2,7 +2,7 @@
 // gateway in a Docker network asks Docker's DNS before each new connection whether the container still has the address.
 import dns from 'node:dns';
 import { BlockList, isIPv4, type LookupFunction } from 'node:net';
-import { networkInterfaces } from 'node:os';
+import { hostname, networkInterfaces } from 'node:os';
 import { callbackify } from 'node:util';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { containerIn } from '../domain/instances/container-endpoint.ts';
@@ -30,36 +30,31 @@ export const lookUpHost: LookupFunction = (host, options, done) => {
   );
 };
 
-/** Throws if Docker names the network of the address, and the container does not have that address in it. */
+/** Throws if Docker responds, and the container has ended or has another address in that network. */
 async function checkAddress(container: string, address: string): Promise<void> {
-  const own = dns.getServers().includes(dockerNameServer) ? ownAddressBeside(address) : undefined;
-  if (own === undefined) return;
-  // A resolver that is used again may cache, and Docker's records have a TTL of ten minutes.
-  const resolver = new dns.promises.Resolver({ timeout: queryMsMax, tries: 1 });
-  resolver.setServers([dockerNameServer]);
-  const networks = await networkNames(resolver, own);
-  for (const network of networks) {
-    // Without the network, Docker returns only the address in the first one that both containers share.
-    const addresses = await resolver.resolve4(`${container}.${network}`).catch((): string[] => []);
-    if (addresses.includes(address)) return;
-  }
-  if (networks.length > 0)
+  const subnet = dns.getServers().includes(dockerNameServer) ? ownSubnetWith(address) : undefined;
+  if (subnet === undefined) return;
+  // Docker passes an unknown name on to other servers, so only a name that it knows shows whether it responds.
+  const own = addressesOf(hostname());
+  // This is its address in the first network that both containers share, which may be another one.
+  const [found] = await addressesOf(container);
+  if (found === undefined ? (await own).length > 0 : found !== address && subnet.check(found))
     throw Object.assign(new Error(`Docker's DNS has no container ${container} there`), { code: 'NO_CONTAINER' });
 }
 
-/** The possible names of the network of an own address. None while the engine is silent, and so starts no container. */
-async function networkNames(resolver: dns.promises.Resolver, own: string): Promise<readonly string[]> {
-  const [name = ''] = await resolver.resolvePtr(`${own.split('.').reverse().join('.')}.in-addr.arpa`).catch(() => []);
-  // It is CONTAINER.NETWORK, and both may have dots.
-  return Array.from(name.matchAll(/\./g), ({ index }) => name.slice(index + 1));
+function addressesOf(name: string): Promise<readonly string[]> {
+  // A resolver that is used again may cache, and Docker's records have a TTL of ten minutes.
+  const resolver = new dns.promises.Resolver({ timeout: queryMsMax, tries: 1 });
+  resolver.setServers([dockerNameServer]);
+  return resolver.resolve4(name).catch(() => []);
 }
 
-function ownAddressBeside(address: string): string | undefined {
-  const all = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-  return all.find((own) => {
-    if (own.family !== 'IPv4' || own.cidr === null) return false;
+function ownSubnetWith(address: string): BlockList | undefined {
+  for (const own of Object.values(networkInterfaces()).flatMap((each) => each ?? [])) {
+    if (own.family !== 'IPv4' || own.cidr === null) continue;
     const subnet = new BlockList();
     subnet.addSubnet(own.address, Number(own.cidr.split('/')[1]));
-    return subnet.check(address);
-  })?.address;
+    if (subnet.check(address)) return subnet;
+  }
+  return undefined;
 }

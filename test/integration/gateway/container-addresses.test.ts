@@ -46,25 +46,23 @@ async function reached(): Promise<readonly boolean[]> {
 
 describe("a gateway that calls a container's address", () => {
   const { prototype } = dns.promises.Resolver;
-  const named = (name: string) => () => Promise.resolve([name]);
-  const [inShop, own] = [named('gateway.shop'), named('127.0.0.1')];
+  const at = (address: string) => () => Promise.resolve([address]);
+  const running = at('127.0.0.9');
 
   it.each([
-    ['the container has it', true, inShop, own],
-    ['the name of the gateway has a dot', true, named('my.gateway.shop'), own],
+    ['the container has it', true, running, at('127.0.0.1')],
+    ['Docker names its address in another network', true, running, at('240.0.0.1')],
     ['the engine is down', true, failing(dns.CONNREFUSED), failing(dns.CONNREFUSED)],
     ['the engine hangs', true, failing(dns.TIMEOUT), failing(dns.TIMEOUT)],
-    ['the container has another', false, inShop, named('127.0.0.2')],
-    ['the container has ended', false, inShop, failing(dns.NOTFOUND)],
-    ['the outer name servers are silent about an ended container', false, inShop, failing(dns.TIMEOUT)],
+    ['the container has another', false, running, at('127.0.0.2')],
+    ['the container has ended', false, running, failing(dns.NOTFOUND)],
+    ['the outer name servers are silent about an ended container', false, running, failing(dns.TIMEOUT)],
   ])('in a Docker network, if %s: %s', async (_, isCalled, ofGateway, ofContainer) => {
     vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.11']);
-    const asked = vi.spyOn(prototype, 'resolvePtr').mockImplementation(ofGateway);
-    vi.spyOn(prototype, 'resolve4').mockImplementation((name) =>
-      name === `${container}.shop` ? ofContainer() : failing(dns.NOTFOUND)(),
-    );
+    const asked = vi.spyOn(prototype, 'resolve4');
+    asked.mockImplementation((name) => (name === container ? ofContainer() : ofGateway()));
     expect(await reached()).toEqual([isCalled, isCalled, isCalled]);
-    expect(asked).toHaveBeenCalledWith('1.0.0.127.in-addr.arpa');
+    expect(asked).toHaveBeenCalledWith(container);
   });
 
   it.each([
@@ -72,7 +70,7 @@ describe("a gateway that calls a container's address", () => {
     ['about another network', '127.0.0.11', '240.0.0.1'],
   ])('asks nobody %s', async (_, server, address) => {
     vi.spyOn(dns, 'getServers').mockReturnValue([server]);
-    const asked = vi.spyOn(prototype, 'resolvePtr').mockImplementation(inShop);
+    const asked = vi.spyOn(prototype, 'resolve4').mockImplementation(running);
     expect(await promisify(lookUpHost)(`${container}.${address}.container.invalid`, {})).toBe(address);
     expect(asked).not.toHaveBeenCalled();
   });

@@ -135,12 +135,14 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
   });
 
   it('calls a container in a second network, also while the engine hangs', async () => {
-    // Docker's DNS prefers the first network by name.
-    const labels = '--label rollcall.service=both --label rollcall.port=8080 --label rollcall.network=shop_default';
+    // Docker's DNS prefers the first network by name, and finds no name that ends in a network with capitals.
+    const labels = '--label rollcall.service=both --label rollcall.port=8080 --label rollcall.network=ShopNet';
     await sandbox.outputOf(
-      terminal(`docker network create a; docker network connect a shop-gateway-1
-        docker create --name both --network a ${labels} -v $PWD/shop:/shop node:22-alpine node /shop/stock.mjs
-        docker network connect shop_default both; docker start both`),
+      terminal(`for each in A ShopNet; do
+          docker network create $each; docker network connect $each shop-gateway-1; docker network connect $each shop-sync-1
+        done
+        docker create --name both --network A ${labels} -v $PWD/shop:/shop node:22-alpine node /shop/stock.mjs
+        docker network connect ShopNet both; docker start both`),
     );
     const call = "curl --fail --silent -m 9 -H 'Connection: upgrade' -H 'Upgrade: new' http://127.0.0.1:7404/both/";
     await eventually(() => sandbox.outputOf(seven(call)));
@@ -148,7 +150,10 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     // An upgrade always needs a new connection.
     const resume = () => sandbox.outputOf('kill -CONT $(cat /run/seven.pid)');
     expect(await sandbox.outputOf(seven(call)).finally(resume)).toContain('7');
-    await sandbox.outputOf(seven('docker rm --force both; docker network disconnect a shop-gateway-1'));
+    await sandbox.outputOf(
+      seven(`docker rm --force both
+      for each in A ShopNet; do docker network disconnect $each shop-gateway-1; docker network disconnect $each shop-sync-1; done`),
+    );
   });
 
   it.each([false, true])('serves again after a restart of the engine; live-restore: %s', async (isLive) => {
