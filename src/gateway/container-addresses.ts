@@ -8,8 +8,8 @@ import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { containerIn } from '../domain/instances/container-endpoint.ts';
 
 const dockerNameServer = '127.0.0.11';
-/** Leaves time to connect if the engine hangs, although Node.js may notice a timeout only after twice as long. */
-const queryMsMax = 750;
+/** Leaves time to connect if the engine hangs, although Node.js may take three times as long to give up. */
+const queryMsMax = 400;
 const containerHost = /^([0-9a-f]{12})\.([\d.]+)\.container\.invalid$/;
 
 /**
