@@ -1,15 +1,16 @@
 // Docker gives the address of an ended container to the next one, also while no sync runs, as after a reboot. So a
-// gateway in a Docker network asks Docker's DNS before each new connection whether the container still has the address.
+// gateway in a Docker network asks Docker's DNS for each new connection whether the container still has the address.
 import dns from 'node:dns';
 import { BlockList, isIPv4, type LookupFunction } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { callbackify } from 'node:util';
+import type { buildConnector } from 'undici';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { containerIn } from '../domain/instances/container-endpoint.ts';
 
 const dockerNameServer = '127.0.0.11';
-/** Leaves time to connect if the engine hangs, although Node.js may take three times as long to give up. */
-const queryMsMax = 400;
+/** While the engine hangs, each new connection waits for this; Node.js may take up to three times as long. */
+const queryMsMax = 500;
 const containerHost = /^([0-9a-f]{12})\.([\d.]+)\.container\.invalid$/;
 
 /**
@@ -25,10 +26,32 @@ export function hostOf({ address, identity, name, protocol }: PickedEndpoint): s
 export const lookUpHost: LookupFunction = (host, options, done) => {
   const [, container, address = ''] = containerHost.exec(host) ?? [];
   if (container === undefined) return dns.lookup(host, options, done);
-  callbackify(checkAddress)(container, address, (error) =>
-    done(error, options.all === true ? [{ address, family: 4 }] : address, 4),
-  );
+  process.nextTick(done, null, options.all === true ? [{ address, family: 4 }] : address, 4);
 };
+
+/** Wraps a connector of undici, so that it passes a connection on only after `confirmHost`. */
+export function confirming(connect: buildConnector.connector): buildConnector.connector {
+  return (wish, connected) =>
+    connect(wish, (...result) => {
+      const [, socket] = result;
+      if (!socket) return connected(...result);
+      confirmHost(wish.hostname, (error) => {
+        if (error === null && !socket.destroyed) return connected(null, socket);
+        socket.destroy();
+        connected(error ?? Object.assign(new Error('the connection was closed'), { code: 'ECONNRESET' }), null);
+      });
+    });
+}
+
+/**
+ * Call it on a new connection, before its first call. An earlier check would not do: while the kernel repeats an
+ * attempt to connect, the address can pass to another container.
+ */
+export function confirmHost(host: string, done: (error: Error | null) => void): void {
+  const [, container, address = ''] = containerHost.exec(host) ?? [];
+  if (container === undefined) done(null);
+  else callbackify(checkAddress)(container, address, done);
+}
 
 /** Throws if Docker responds, and the container has ended or has another address in that network. */
 async function checkAddress(container: string, address: string): Promise<void> {

@@ -6,7 +6,7 @@ import type { Clock } from '../base/clock.ts';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { setConnectTimer } from './connected.ts';
-import { hostOf, lookUpHost } from './container-addresses.ts';
+import { confirmHost, hostOf, lookUpHost } from './container-addresses.ts';
 import { http2Limits } from './listener/http2-server.ts';
 import type { RemoteHop } from './remote-gateways.ts';
 
@@ -92,7 +92,7 @@ export class InstanceConnection {
       session.once('connect', () => {
         late.cancel();
         session.setLocalWindowSize(http2Limits.connectionWindowBytes);
-        resolve(this);
+        confirmHost(host, (error) => (error === null ? resolve(this) : session.destroy(error)));
       });
       session.on('error', reject).once('close', () => {
         late.cancel();

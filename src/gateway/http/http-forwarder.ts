@@ -8,7 +8,7 @@ import { Attempts } from '../../client/resolve/attempts.ts';
 import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import { hostOf, lookUpHost } from '../container-addresses.ts';
+import { confirming, hostOf, lookUpHost } from '../container-addresses.ts';
 import { fieldLines, forHttp1 } from '../header-fields.ts';
 import { headersFor, reachOf, trailersFor } from '../headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
@@ -54,7 +54,7 @@ export class HttpForwarder {
     const known = this.#agents.get(key);
     if (known !== undefined) return known;
     const connector: typeof buildConnector = (options) =>
-      buildConnector({ ...options, ...tls, lookup: lookUpHost } as typeof options);
+      confirming(buildConnector({ ...options, ...tls, lookup: lookUpHost } as typeof options));
     // `node:http` would use far more CPU.
     const agent = forgivingAgent({ Agent, buildConnector: connector }, this.#clock, noTimeouts);
     this.#agents.set(

@@ -12,7 +12,7 @@ import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { whenConnected } from '../connected.ts';
-import { hostOf, lookUpHost } from '../container-addresses.ts';
+import { confirmHost, hostOf, lookUpHost } from '../container-addresses.ts';
 import { fieldLines, forHttp1, type Headers } from '../header-fields.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
 import { InstanceProblem, timeoutError, Problem } from '../problem.ts';
@@ -111,11 +111,13 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
     const upstream = send({ ...options, ...tls, maxHeaderSize: answerHeadBytesMax });
     upstream.maxHeadersCount = 0;
     let [wasSent, isLate] = [false, false];
-    const begin = (): void => {
+    const begin = (error: Error | null): void => {
+      if (error !== null) upstream.destroy(error);
+      if (upstream.destroyed) return;
       wasSent = true;
       endWith(upstream.setTimeout(service.timeoutMs), body);
     };
-    whenConnected(upstream, clock, begin, mutual !== undefined);
+    whenConnected(upstream, clock, () => confirmHost(options.host, begin), mutual !== undefined);
     const left = (): void => void upstream.destroy();
     socket.once('close', left);
     upstream.once('timeout', () => {

@@ -3,7 +3,7 @@ import dns from 'node:dns';
 import { createServer, get } from 'node:http';
 import { promisify } from 'node:util';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { lookUpHost } from '../../../src/gateway/container-addresses.ts';
+import { confirmHost } from '../../../src/gateway/container-addresses.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
@@ -20,7 +20,7 @@ afterEach(() => void vi.restoreAllMocks());
 async function reached(): Promise<readonly boolean[]> {
   const hosts = new Set<string | undefined>();
   const instance = createServer(({ headers }, response) => (hosts.add(headers.host), response.end()));
-  instance.on('upgrade', (_, socket) => socket.end('HTTP/1.1 200 OK\r\n\r\n'));
+  instance.on('upgrade', ({ headers }, socket) => (hosts.add(headers.host), socket.end('HTTP/1.1 200 OK\r\n\r\n')));
   const port = await listen(instance);
   cleanUp(() => instance.close().closeAllConnections());
   const endpoint = `--id a --persistent --endpoint docker-${container}=`;
@@ -65,13 +65,22 @@ describe("a gateway that calls a container's address", () => {
     expect(asked).toHaveBeenCalledWith(container);
   });
 
+  it('asks only once it is connected, since the address can pass on until then', async () => {
+    vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.11']);
+    const asked = vi.spyOn(prototype, 'resolve4').mockImplementation(at('127.0.0.1'));
+    await cluster.must(`register closed --id a --persistent --endpoint docker-${container}=http://127.0.0.1:1`);
+    const gateway = await startGateway(cluster.servers, { anonymous: true, services: { '*': {} } });
+    expect((await fetch(`${gateway.url}/closed/`)).status).toBe(502);
+    expect(asked).not.toHaveBeenCalled();
+  });
+
   it.each([
     ['outside of Docker', '127.0.0.1', '127.0.0.1'],
     ['about another network', '127.0.0.11', '240.0.0.1'],
   ])('asks nobody %s', async (_, server, address) => {
     vi.spyOn(dns, 'getServers').mockReturnValue([server]);
     const asked = vi.spyOn(prototype, 'resolve4').mockImplementation(running);
-    expect(await promisify(lookUpHost)(`${container}.${address}.container.invalid`, {})).toBe(address);
+    await promisify(confirmHost)(`${container}.${address}.container.invalid`);
     expect(asked).not.toHaveBeenCalled();
   });
 });
