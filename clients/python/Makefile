@@ -45,22 +45,17 @@ package: $(ready)
 
 venv: $(ready)
 
-# The environments of the release tests. conda-forge has each Python version, and a compiled uWSGI.
+# The environments of the release tests.
 matrix: build/oldest/ready build/servers/ready
 
-conda.oldest := python=3.10.22
-# This build of uWSGI contains Python 3.13.11, and crashes with the modules of a later one.
-conda.servers := python=3.13.11 uwsgi=2.0.31=py313h8364f07_2
-
 build/%/ready: matrix/%.txt
-	rm -rf $(@D)
-	micromamba create --quiet --yes --no-pyc --prefix "$(CURDIR)/$(@D)" --channel conda-forge $(conda.$*) pip
-	$(@D)/bin/python -m pip --quiet --disable-pip-version-check install --root-user-action ignore --no-compile --no-deps --only-binary :all: -r $<
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/python -m pip --quiet --disable-pip-version-check install --no-compile --no-deps --only-binary :all: -r $<
 	touch $@
 
 # The wheels are kept, so that the release test can install without a network.
 $(ready): requirements.txt
-	test -x "$(bin)/pip" || $(PYTHON) -m venv .venv
+	$(PYTHON) -m venv --clear .venv
 	$(pip) download --require-hashes --no-deps --only-binary :all: --dest .venv/wheels -r requirements.txt
 	$(pip) install --no-compile --no-index --find-links .venv/wheels -r requirements.txt
 	echo ../../../../src > "$$("$(bin)/python" -c 'import site; print(site.getsitepackages()[0])')/rollcall_client.pth"

@@ -5,7 +5,7 @@ import ssl
 import tempfile
 import threading
 from contextlib import suppress
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +29,7 @@ def spiffe(service: str) -> str:
 
 def issue(*services: str, root: CA = ROOT, days: int = 1, pkcs1: bool = False) -> tuple[bytes, bytes]:
     """Returns a chain and its key. As with SPIRE, the subject is empty and an intermediate signs."""
-    issuer, now = root.create_child_ca(), datetime.now(timezone.utc)
+    issuer, now = root.create_child_ca(), datetime.now(UTC)
     signer: Any = serialization.load_pem_private_key(issuer.private_key_pem.bytes(), None)
     key = rsa.generate_private_key(65537, 2048) if pkcs1 else ec.generate_private_key(ec.SECP256R1())
     names = [*map(x509.UniformResourceIdentifier, map(spiffe, services)), x509.DNSName(f"{services[0]}.svc")]

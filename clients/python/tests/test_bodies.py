@@ -141,7 +141,7 @@ def test_a_task_may_end_a_stream(client: Client, library: Any, ending: str) -> N
         async with http, stream("GET", "http://web/body/endless-chunked") as response:
             assert figures(client) == SUCCESS
             if ending == "cancel":
-                with pytest.raises(asyncio.TimeoutError):
+                with pytest.raises(TimeoutError):
                     await asyncio.wait_for(response.read() if library is aiohttp else response.aread(), 0.01)
             else:
                 async for _ in response.content.iter_any() if library is aiohttp else response.aiter_raw():

@@ -98,7 +98,7 @@ def test_a_connection_serves_only_its_service(start: Start, connect: Connect) ->
             send("GET", "http://pay/")
         send("GET", "http://web/")
     assert (len(relay.arrivals), relay.connections) == (2, 3)
-    text = "".join(traceback.format_exception_only(raised.value)) + str(vars(raised.value)["__notes__"])
+    text = "".join(traceback.format_exception_only(raised.value))
     assert f"pay must have the identity {spiffe('pay')}, but the instance presented {spiffe('web')}" in text
     assert f"instance i0 at 127.0.0.1:{relay.server_port}" in text
 

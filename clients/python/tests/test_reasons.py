@@ -171,7 +171,7 @@ def test_a_timeout_around_a_body(
         stream = http.request if library is aiohttp else http.stream
         async with http, stream("GET", f"http://web/body/{path}") as response:
             if reads:
-                with suppress(asyncio.TimeoutError):
+                with suppress(TimeoutError):
                     read = response.read() if library is aiohttp else response.aread()
                     await asyncio.wait_for(read, 0.01 if "endless" in path else TIMEOUT)
 

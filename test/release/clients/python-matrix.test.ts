@@ -67,7 +67,7 @@ describe('servers', slow, () => {
   });
 });
 
-it("the library's tests pass with the oldest Python and dependencies", slow, async () => {
+it("the library's tests pass with the oldest dependencies", slow, async () => {
   const env = { ...process.env, PYTHONPATH: join(library, 'src') };
   const run = promisify(execFile)(join(library, 'build/oldest/bin/python'), ['-m', 'pytest', '-q'], {
     cwd: library,

@@ -56,7 +56,7 @@ it('a client in Go sees the same through the gateway', (context) => expectSame([
 it('a client in Python sees the same through the gateway', async (context) => {
   const python = join(root, 'clients/python/.venv/bin/python');
   if (spawnSync(python, ['-c', 'import grpc']).status !== 0) {
-    context.skip('needs Python 3.10 with grpcio: run `make -C clients/python programs`');
+    context.skip('needs Python 3.15 with grpcio: run `make -C clients/python programs`');
   }
   await expectSame([python, join(programs, 'client.py')]);
 });

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import accumulate
-from typing import Generic, TypeVar
 
 from . import _limits as limits
 from . import _wire as wire
@@ -15,7 +14,6 @@ from ._config import Address
 from ._cost import Cost
 from ._released_members import drained_ids
 
-T = TypeVar("T")
 _STANDBY, _LAST_RESORT = 1, 2  # Priorities, as in the message Target.
 _GOLDEN_RATIO = (math.sqrt(5) - 1) / 2
 
@@ -44,7 +42,7 @@ class Outcome(Enum):
     NO_RESPONSE = auto()
 
     @classmethod
-    def of_status(cls, status: int) -> "Outcome":
+    def of_status(cls, status: int) -> Outcome:
         if status in (502, 503, 504):
             return cls.UNAVAILABLE
         return cls.SUCCESS if status < 500 else cls.ERROR
@@ -70,7 +68,7 @@ class Server:
     cost: Cost = field(default_factory=Cost)
 
 
-class _Wheel(Generic[T]):
+class _Wheel[T]:
     """Steps by the golden ratio, which follows the weights closely even over few calls."""
 
     def __init__(self, items: Sequence[T], weights: Sequence[float], position: float) -> None:

@@ -14,7 +14,6 @@ from . import _limits as limits
 from . import _wire as wire
 from ._config import Config
 from ._runtime import Runtime, log, wait
-from ._stream import Response
 
 _CHECKSUM_BYTES = 32
 
@@ -37,7 +36,7 @@ class Cache:
         digest = hashlib.sha256(repr((self._scope, key)).encode()).hexdigest()[:32]
         return self._directory / f"python-{kind}-{digest}.bin" if self._directory else None
 
-    async def read(self, path: Path | None, kind: type[Response]) -> Response | None:
+    async def read[Response: Message](self, path: Path | None, kind: type[Response]) -> Response | None:
         if path is None:
             return None
         try:
@@ -59,7 +58,9 @@ class Cache:
         if self._writer is None or self._writer.done():
             self._writer = self._runtime.spawn(self._write_pending())
 
-    async def redact(self, path: Path | None, kind: type[Response], remove: Callable[[Response], bool]) -> None:
+    async def redact[Response: Message](
+        self, path: Path | None, kind: type[Response], remove: Callable[[Response], bool]
+    ) -> None:
         """If `remove` changes the last saved response, writes it now, or deletes the file if that fails."""
         if path is None:
             return

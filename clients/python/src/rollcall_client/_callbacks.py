@@ -3,15 +3,13 @@
 import asyncio
 import inspect
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import invalid
 from ._runtime import log
 
-T = TypeVar("T")
 
-
-def listener(
+def listener[T](
     field: str, callback: Callable[[T], object] | None, loop: asyncio.AbstractEventLoop | None
 ) -> Callable[[T], None]:
     """Wraps a program's callback for a worker thread. With a `loop`, the callback runs there and may be async."""
@@ -36,7 +34,7 @@ def listener(
     return notify
 
 
-def _awaiting(field: str, callback: Callable[[T], object]) -> Callable[[T], Coroutine[Any, Any, None]]:
+def _awaiting[T](field: str, callback: Callable[[T], object]) -> Callable[[T], Coroutine[Any, Any, None]]:
     """Calls may overlap, since a program's coroutine may run until the next one cancels it."""
     started = finished = 0
 

@@ -6,9 +6,7 @@ import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar, overload
-
-from typing_extensions import Self, Unpack
+from typing import TYPE_CHECKING, Any, Self, Unpack, overload
 
 from . import _limits as limits
 from . import _setting_writes as setting_writes
@@ -49,7 +47,6 @@ if TYPE_CHECKING:
     from .httpx import AsyncBase, AsyncTransport, Base, Transport
     from .requests import Adapter
 
-T = TypeVar("T")
 OnLost = Callable[[LostError], object]
 OnInstances = Callable[[list[Instance]], object]
 OnError = Callable[[Exception], object]
@@ -287,7 +284,7 @@ class Client:
     ) -> Settings[dict[str, str]]: ...
 
     @overload
-    def settings(
+    def settings[T](
         self,
         prefix: str,
         *,
@@ -325,7 +322,7 @@ class Client:
     ) -> Settings[dict[str, str]]: ...
 
     @overload
-    async def asettings(
+    async def asettings[T](
         self,
         prefix: str,
         *,

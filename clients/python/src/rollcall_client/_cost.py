@@ -62,7 +62,7 @@ class Cost:
         age = now - waiting[0].started if len(waiting) > 1 else 0  # One call alone may be a long poll.
         return max(self._known_latency(now), age) * (1 + len(waiting) / share)
 
-    def yields_to(self, second: "Cost", now: float, share: float, second_share: float) -> bool:
+    def yields_to(self, second: Cost, now: float, share: float, second_share: float) -> bool:
         """Decides whether a call that was picked for this target goes to `second`."""
         yields = (
             self._passes < limits.PASSES_MAX

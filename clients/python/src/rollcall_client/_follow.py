@@ -63,7 +63,7 @@ class Follower:
         self._leaving: tuple[float, RollcallError] | None = None
         self._hurry = asyncio.Event()
 
-    def inherit(self, parent: "Follower") -> None:
+    def inherit(self, parent: Follower) -> None:
         """Follows the services of the parent process. It takes none of their locks, which a fork may leave locked."""
         self.reporter.service = parent.reporter.service
         self._rules = HeldRules(parent._rules)

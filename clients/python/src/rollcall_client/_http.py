@@ -21,7 +21,7 @@ _IDEMPOTENT = frozenset(("DELETE", "GET", "HEAD", "OPTIONS", "PUT", "TRACE"))
 
 # The host of the last redirect, and the calls with mutual TLS that led to it, by service. The HTTP clients do not
 # link the requests of such a series, but send them in one thread or task.
-_series: ContextVar[tuple[str | None, dict[str, "Call"]]] = ContextVar("rollcall_redirects")
+_series: ContextVar[tuple[str | None, dict[str, Call]]] = ContextVar("rollcall_redirects")
 
 
 class Services:
@@ -201,8 +201,7 @@ class Call:
         self._record(Outcome.NO_RESPONSE, reason_of_error(error, sent=sent, timed_out=timed_out))
         target = self.server.target
         expected = f", which must have the identity {self.tls.identity}" if self.tls else ""
-        note = f"instance {target.id} at {target.authority}{expected}; see `rollcall explain {self.service}`"
-        vars(error).setdefault("__notes__", []).append(note)  # Python 3.10 has no `add_note`.
+        error.add_note(f"instance {target.id} at {target.authority}{expected}; see `rollcall explain {self.service}`")
         return (not sent or (not timed_out and self._is_repeatable())) and self._retry()
 
     def body_broke(self) -> None:

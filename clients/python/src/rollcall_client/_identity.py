@@ -30,7 +30,7 @@ class CallTls:
             with asyncio. Its settings are fixed, so it needs no host name, and changes to it have no effect.
     """
 
-    def __init__(self, service: str, rule: wire.CallerRule, files: "_Files", alpn: str) -> None:
+    def __init__(self, service: str, rule: wire.CallerRule, files: _Files, alpn: str) -> None:
         self.identity: str = rule.identity
         self.server_name: str = rule.server_name
         self.context: ssl.SSLContext = peer_context(files.contexts[alpn], service, rule.identity, rule.server_name)

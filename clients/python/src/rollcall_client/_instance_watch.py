@@ -3,8 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
-
-from typing_extensions import Self
+from typing import Self
 
 from . import _limits as limits
 from . import _wire as wire

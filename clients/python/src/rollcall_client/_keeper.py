@@ -174,7 +174,7 @@ async def _until(condition: Callable[[], bool], deadline: float) -> bool:
 
 async def _accepts(addresses: Sequence[Address]) -> bool:
     for address in addresses:
-        with suppress(OSError, UnicodeError, asyncio.TimeoutError):
+        with suppress(OSError, UnicodeError):
             _, writer = await asyncio.wait_for(asyncio.open_connection(*address), limits.CONNECT_TIMEOUT)
             with closing(writer):
                 # A worker that was forked meanwhile keeps the socket open, and the server would wait for a request.

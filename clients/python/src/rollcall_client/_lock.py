@@ -3,8 +3,7 @@
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-
-from typing_extensions import Self
+from typing import Self
 
 from . import _limits as limits
 from ._callbacks import listener

@@ -9,15 +9,10 @@ import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
-
-from typing_extensions import TypeVarTuple, Unpack
+from typing import Any
 
 from ._clock import monotonic
 from ._threads import Thread, gevent_hub, original
-
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 
 class Loop(asyncio.SelectorEventLoop):
@@ -47,13 +42,13 @@ class Loop(asyncio.SelectorEventLoop):
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
         return await self._offload(partial(original("socket", "getaddrinfo"), host, port, **options), None)
 
-    def run_in_executor(
-        self, executor: object, func: Callable[[Unpack[Arguments]], T], *args: Unpack[Arguments]
+    def run_in_executor[*Arguments, T](
+        self, executor: object, func: Callable[[*Arguments], T], *args: *Arguments
     ) -> asyncio.Future[T]:
         """Under gevent, callbacks run as greenlets, since only those may use the program's sockets."""
         return self._offload(lambda: func(*args), self.hub)
 
-    def _offload(self, function: Callable[[], T], hub: object) -> asyncio.Future[T]:
+    def _offload[T](self, function: Callable[[], T], hub: object) -> asyncio.Future[T]:
         """A ThreadPoolExecutor would reject work once the main thread has ended, while other threads still serve."""
         result: asyncio.Future[T] = self.create_future()
 

@@ -5,13 +5,15 @@ import itertools
 import random
 from contextlib import suppress
 
+from google.protobuf.message import Message
+
 from . import _limits as limits
 from . import _wire as wire
 from ._clock import monotonic
 from ._config import Config
 from ._errors import AccessError, RollcallError, UnavailableError, timed_out
 from ._runtime import Runtime, log
-from ._stream import Connection, Method, Request, Response, Stream
+from ._stream import Connection, Method, Stream
 
 _HEALTH = Method("/grpc.health.v1.Health/Check", wire.HealthCheckRequest, wire.HealthCheckResponse)
 _random = random.SystemRandom()  # Unaffected by forks, and by programs that seed the global generator.
@@ -31,7 +33,9 @@ class Members:
         if config.preferred and others:
             runtime.soon(lambda: runtime.spawn(self._return_to_preferred()))
 
-    def open(self, method: Method[Request, Response], only: Request | None = None) -> Stream[Request, Response]:
+    def open[Request: Message, Response: Message](
+        self, method: Method[Request, Response], only: Request | None = None
+    ) -> Stream[Request, Response]:
         """Starts a call at the current member. `only` is the request of a call without a request stream."""
         if self._connection is None or self._connection.users > limits.STREAMS_PER_CONNECTION:
             self.disconnect()
@@ -62,7 +66,7 @@ class Members:
             self._connection.release()
             self._connection = None
 
-    async def call(
+    async def call[Request: Message, Response: Message](
         self,
         method: Method[Request, Response],
         request: Request,
@@ -93,7 +97,7 @@ class Members:
         tls = self._config.tls
         return Connection(self.addresses[index], tls.context() if tls else None, self.turn)
 
-    def open_at(
+    def open_at[Request: Message, Response: Message](
         self, connection: Connection, method: Method[Request, Response], only: Request | None
     ) -> Stream[Request, Response]:
         stream = Stream(self._runtime, connection, method, self._config.token.get())

@@ -34,7 +34,7 @@ class Counts:
     def mean_us(self) -> float:
         return self.total_us / (self.calls or 1)
 
-    def add(self, other: "Counts") -> None:
+    def add(self, other: Counts) -> None:
         self.calls += other.calls
         self.errors += other.errors
         self.client_errors += other.client_errors

@@ -1,8 +1,7 @@
 """The program's handle to a registered instance."""
 
 from contextlib import suppress
-
-from typing_extensions import Self, Unpack
+from typing import Self, Unpack
 
 from . import _limits as limits
 from ._config import reject_unknown, seconds

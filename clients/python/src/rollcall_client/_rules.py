@@ -40,7 +40,7 @@ class HeldRules:
     The rules are by namespace and service, so a further query for a service starts with its rule.
     """
 
-    def __init__(self, parent: "HeldRules | None" = None) -> None:
+    def __init__(self, parent: HeldRules | None = None) -> None:
         self._rules: dict[tuple[str, str], _Held] = parent._rules.copy() if parent else {}
 
     def answered(self, service: tuple[str, str], answer: wire.FollowResponse) -> bool:

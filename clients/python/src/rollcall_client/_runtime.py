@@ -4,8 +4,9 @@ import asyncio
 import logging
 import os
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from contextvars import Context
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _limits as limits
 from ._clock import monotonic
@@ -13,8 +14,6 @@ from ._errors import ClosedError
 from ._loop import Loop
 from ._threads import Latch, Thread, mutex
 
-T = TypeVar("T")
-Handle = TypeVar("Handle")
 log = logging.getLogger("rollcall_client")
 
 
@@ -43,7 +42,7 @@ class Runtime:
         self.loop.disown()
         return True
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         tasks: list[asyncio.Task[T]] = []
         done = Latch()
 
@@ -62,7 +61,7 @@ class Runtime:
             if not done.is_set:  # After a KeyboardInterrupt.
                 self.soon(lambda: tasks[0].cancel())
 
-    async def arun(self, work: Coroutine[Any, Any, T]) -> T:
+    async def arun[T](self, work: Coroutine[Any, Any, T]) -> T:
         return await asyncio.wrap_future(
             self._submit(work, lambda each: asyncio.run_coroutine_threadsafe(each, self.loop))
         )
@@ -90,7 +89,9 @@ class Runtime:
         for worker in self.loop.workers:
             worker.join(deadline - monotonic())
 
-    def _submit(self, work: Coroutine[Any, Any, T], schedule: Callable[[Coroutine[Any, Any, T]], Handle]) -> Handle:
+    def _submit[T, Handle](
+        self, work: Coroutine[Any, Any, T], schedule: Callable[[Coroutine[Any, Any, T]], Handle]
+    ) -> Handle:
         async def guarded() -> T:
             try:
                 return await work
@@ -145,11 +146,7 @@ if hasattr(os, "register_at_fork"):
 
 
 async def wait(event: asyncio.Event, timeout: float) -> bool:
-    """Avoids `asyncio.wait_for`, which can swallow a cancellation before Python 3.12."""
-    if not event.is_set():
-        waiter = asyncio.create_task(event.wait())
-        try:
-            await asyncio.wait([waiter], timeout=timeout)
-        finally:
-            waiter.cancel()
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout):
+            await event.wait()
     return event.is_set()

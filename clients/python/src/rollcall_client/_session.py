@@ -183,7 +183,7 @@ class Session:
         """No session holds the instance, but callers may get it as a missing instance."""
         request = wire.DeregisterRequest(key=self._key(), incarnation=self.incarnation, reason="the session was closed")
         # The id may belong to another process by now. Whatever else fails, the registration has ended.
-        with suppress(RollcallError, asyncio.TimeoutError):
+        with suppress(RollcallError, TimeoutError):
             await asyncio.wait_for(self.engine.members.call(_DEREGISTER, request, "deregister"), timeout)
 
     def _key(self) -> wire.InstanceKey:

@@ -4,9 +4,7 @@ import asyncio
 import inspect
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Generic, TypeVar
-
-from typing_extensions import Self
+from typing import Self
 
 from . import _limits as limits
 from ._config import text
@@ -15,10 +13,8 @@ from ._engine import Core, Engine
 from ._errors import ClosedError, RollcallError, invalid, timed_out
 from ._runtime import log, wait
 
-T = TypeVar("T")
 
-
-class Settings(Generic[T]):
+class Settings[T]:
     """The parsed keys under a prefix. Outages and invalid changes leave the last good value in place."""
 
     _value: T

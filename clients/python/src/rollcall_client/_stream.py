@@ -5,25 +5,21 @@ import ssl
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Self
 
 import grpclib.client
 from google.protobuf.message import Message
 from grpclib.const import Cardinality, Status
 from grpclib.encoding.base import StatusDetailsCodecBase
 from grpclib.exceptions import GRPCError, StreamTerminatedError
-from typing_extensions import Self
 
 from ._config import Address
 from ._errors import RollcallError, UnavailableError, from_status
 from ._runtime import Runtime, wait
 
-Request = TypeVar("Request", bound=Message)
-Response = TypeVar("Response", bound=Message)
-
 
 @dataclass(frozen=True)
-class Method(Generic[Request, Response]):
+class Method[Request: Message, Response: Message]:
     path: str
     request: type[Request]
     response: type[Response]
@@ -52,7 +48,7 @@ class Connection:
             self.channel.close()
 
 
-class Stream(Generic[Request, Response]):
+class Stream[Request: Message, Response: Message]:
     """Runs in its own task, since grpclib cancels the tasks that use a broken call."""
 
     def __init__(self, runtime: Runtime, connection: Connection, method: Method[Request, Response], token: str) -> None:

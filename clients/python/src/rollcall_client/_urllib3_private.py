@@ -48,7 +48,7 @@ def watch_body(call: Call, response: requests.Response) -> None:
         try:
             with kind._error_catcher(reference()):
                 yield
-        except (urllib3.exceptions.ProtocolError, urllib3.exceptions.SSLError):
+        except urllib3.exceptions.ProtocolError, urllib3.exceptions.SSLError:
             call.body_broke()
             raise
         except BaseException as error:

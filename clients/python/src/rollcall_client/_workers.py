@@ -81,7 +81,7 @@ class Workers:
             os.lseek(self._file, start, os.SEEK_SET)
             try:
                 os.lockf(self._file, getattr(os, command), length)
-            except (BlockingIOError, PermissionError):
+            except BlockingIOError, PermissionError:
                 return False
         return True
 

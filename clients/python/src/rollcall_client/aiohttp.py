@@ -1,7 +1,5 @@
 """A client middleware for aiohttp. Create it with `Client.middleware`."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Iterator
@@ -39,9 +37,9 @@ class Middleware:
             with _mutual_tls(call, request), call:
                 try:
                     response = await _send(call, request, handler)
-                except (aiohttp.ClientConnectionError, aiohttp.ClientResponseError, asyncio.TimeoutError) as error:
+                except (aiohttp.ClientConnectionError, aiohttp.ClientResponseError, TimeoutError) as error:
                     sent = not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
-                    if not call.failed(error, sent=sent, timed_out=isinstance(error, asyncio.TimeoutError)):
+                    if not call.failed(error, sent=sent, timed_out=isinstance(error, TimeoutError)):
                         raise
                 else:
                     if not call.responded(response.status, response.headers.get("content-type", "")):
@@ -118,17 +116,17 @@ def _watch_body(call: Call, response: aiohttp.ClientResponse) -> None:
     if response.connection is None:
         return  # The body is complete.
     content, loop = response.content, asyncio.get_running_loop()
-    earlier = sys.exc_info()[1]  # The program may make this call while it handles the timeout of another.
+    earlier = sys.exception()  # The program may make this call while it handles the timeout of another.
 
     def released() -> None:
         # aiohttp has no hook for a failed read, but releases the connection while the exception is being handled.
-        error = sys.exc_info()[1]
-        has_given_up = error is not earlier and (isinstance(error, asyncio.TimeoutError) or is_cancellation(error))
+        error = sys.exception()
+        has_given_up = error is not earlier and (isinstance(error, TimeoutError) or is_cancellation(error))
         if isinstance(content.exception(), aiohttp.ClientPayloadError):
             # The garbage collector may release a response while this thread holds the feed's mutex.
             loop.call_soon_threadsafe(call.body_broke)
         elif has_given_up and not content.is_eof():
-            loop.call_soon_threadsafe(call.body_abandoned, isinstance(error, asyncio.TimeoutError))
+            loop.call_soon_threadsafe(call.body_abandoned, isinstance(error, TimeoutError))
         else:
             call.body_closed()
 

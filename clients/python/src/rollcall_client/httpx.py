@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache, lru_cache
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from ._errors import RollcallError
 from ._feed import Feed
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
     class _Async(httpx.AsyncBaseTransport, httpx2.AsyncBaseTransport): ...  # type: ignore[misc]
 
-    Base: TypeAlias = httpx.BaseTransport | httpx2.BaseTransport | Callable[[], "Base"]
-    AsyncBase: TypeAlias = httpx.AsyncBaseTransport | httpx2.AsyncBaseTransport | Callable[[], "AsyncBase"]
+    type Base = httpx.BaseTransport | httpx2.BaseTransport | Callable[[], Base]
+    type AsyncBase = httpx.AsyncBaseTransport | httpx2.AsyncBaseTransport | Callable[[], AsyncBase]
 else:
     try:
         import httpx

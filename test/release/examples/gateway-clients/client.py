@@ -56,5 +56,5 @@ hanging = channel.unary_unary("/test.Chatty/Hang").future(b"")
 threading.Thread(target=lambda: (sys.stdin.readline(), hanging.cancel())).start()
 try:
     hanging.result()
-except (grpc.RpcError, grpc.FutureCancelledError):
+except grpc.RpcError, grpc.FutureCancelledError:
     tell("Hang", str(hanging.code()))
