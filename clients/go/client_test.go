@@ -2,6 +2,7 @@ package rollcall
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -55,7 +56,7 @@ func errorOf[T any](_ T, err error) error { return err }
 func isInvalid(t *testing.T, err error, field string) {
 	t.Helper()
 	Is(t, err, ErrInvalidField)
-	typed, _ := asType[*Error](err)
+	typed, _ := errors.AsType[*Error](err)
 	Equal(t, typed.Field, field)
 }
 

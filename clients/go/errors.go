@@ -110,15 +110,9 @@ func moreUseful(former, latest *Error) *Error {
 	return latest
 }
 
-// asType is errors.AsType, which needs Go 1.26.
-func asType[E error](err error) (target E, ok bool) {
-	ok = errors.As(err, &target)
-	return target, ok
-}
-
 // callError converts the error of a gRPC call to m.
 func (m *member) callError(cause error) *Error {
-	if err, ok := asType[*Error](cause); ok {
+	if err, ok := errors.AsType[*Error](cause); ok {
 		return err
 	}
 	s := status.Convert(cause)

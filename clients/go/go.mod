@@ -1,6 +1,6 @@
 module rollcall.example/rollcall
 
-go 1.25.0
+go 1.27.0
 
 // The lowest supported versions. examples/go builds with the latest.
 require (

@@ -2,6 +2,7 @@ package rollcall
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -276,7 +277,7 @@ func hasStreamedBody(request *http.Request) bool {
 }
 
 func isTimeout(err error) bool {
-	failure, ok := asType[net.Error](err)
+	failure, ok := errors.AsType[net.Error](err)
 	return ok && failure.Timeout()
 }
 

@@ -1,6 +1,7 @@
 package rollcall
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -91,7 +92,7 @@ func (s *sender) ownScheme(target *routing.Target) string {
 }
 
 func isDialError(err error) bool {
-	failure, ok := asType[*net.OpError](err)
+	failure, ok := errors.AsType[*net.OpError](err)
 	return ok && failure.Op == "dial"
 }
 

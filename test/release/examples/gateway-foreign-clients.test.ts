@@ -45,7 +45,7 @@ function builtGo(context: TestContext): string {
   const options = { cwd: join(root, 'clients/go'), encoding: 'utf8', timeout: buildMs } as const;
   const env = { ...process.env, GOPROXY: 'off', GOTOOLCHAIN: 'local' };
   const go = (...args: string[]) => spawnSync('go', args, { ...options, env });
-  if (go('mod', 'download').status !== 0) context.skip('needs Go 1.26 and `go mod download` in clients/go');
+  if (go('mod', 'download').status !== 0) context.skip('needs Go 1.27 and `go mod download` in clients/go');
   const { status, stderr } = go('build', '-o', file, join(programs, 'client.go'));
   if (status !== 0) throw new Error(stderr);
   return file;

@@ -1,7 +1,7 @@
 // Pins h2spec, the usual conformance suite for HTTP/2 servers.
 module rollcall.example/http2
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/summerwind/h2spec/cmd/h2spec
 

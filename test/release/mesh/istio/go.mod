@@ -1,7 +1,7 @@
 // Pins istiod. Istio's release tags are not Go module versions, so this is a commit: a development version of 1.31.
 module rollcall.example/istio
 
-go 1.26.8
+go 1.27.0
 
 tool istio.io/istio/pilot/cmd/pilot-discovery
 

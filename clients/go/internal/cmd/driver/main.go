@@ -74,8 +74,7 @@ func respond(id int, op string, args arguments) {
 		return
 	}
 	failure := object{"message": err.Error()}
-	var typed *rollcall.Error
-	if errors.As(err, &typed) {
+	if typed, ok := errors.AsType[*rollcall.Error](err); ok {
 		failure["reason"] = typed.Reason
 	}
 	emit(object{"id": id, "error": failure})

@@ -1,7 +1,7 @@
 // Pins Jaeger, which needs older collector modules than the module beside this one.
 module rollcall.example/jaeger
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/jaegertracing/jaeger/cmd/all-in-one
 
