@@ -52,15 +52,9 @@ programs:
 	go build -o build/bin/bench ./internal/cmd/bench
 	go build -C $(EXAMPLE) -o "$(CURDIR)/build/bin/example" .
 
-matrix: build/go-oldest build/go-newest
-
-build/go-oldest:
-	micromamba create --quiet --yes --no-deps --prefix "$(CURDIR)/build/_oldest" --channel conda-forge go=1.25.10=h1a1113d_0
-	ln -sf _oldest/bin/go $@
-
-build/go-newest:
-	mkdir -p build
-	root="$$(GOTOOLCHAIN=go1.27.3 go env GOROOT)" && ln -sf "$$root/bin/go" $@
+# Downloads the latest dependencies, which the release tests use beside the lowest ones of go.mod.
+matrix:
+	go mod tidy -diff -modfile matrix/latest.mod
 
 package:
 	rm -rf build/_package

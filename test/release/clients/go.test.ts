@@ -58,10 +58,14 @@ it('the Go module works when installed from a git URL', { timeout }, async () =>
   expect(readFileSync(join(directory, 'shop/go.mod'), 'utf8')).toMatch(/clients\/go v0\.0\.0-\d{14}-[0-9a-f]{12}/);
 });
 
-describe.each(['oldest', 'newest'])('with the %s Go', { timeout }, (age) => {
+describe.each([
+  ['lowest', 'go.mod'],
+  ['latest', 'matrix/latest.mod'],
+])('with the %s dependencies', { timeout }, (_, modfile) => {
   const cwd = join(root, 'clients/go');
-  const env = { ...process.env, CGO_ENABLED: '0', GOPROXY: 'off', GOROOT: '', GOTOOLCHAIN: 'local' };
-  const go = (...args: string[]) => promisify(execFile)(join(cwd, `build/go-${age}`), args, { cwd, env, timeout });
+  const env = { ...process.env, CGO_ENABLED: '0', GOPROXY: 'off', GOTOOLCHAIN: 'local' };
+  const go = (command: string, ...args: string[]) =>
+    promisify(execFile)('go', [command, `-modfile=${modfile}`, ...args], { cwd, env, timeout });
 
   it("the library's tests pass", async () => {
     // A run that is killed has printed `ok` for its first packages, and no `FAIL`.
