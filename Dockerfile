@@ -1,8 +1,8 @@
 # One member of a Rollcall cluster: docker build -t rollcall .
 # Where no image can be pulled, scripts/test/base-image.sh makes both base images on this machine.
 
-# What the member runs on: any Linux image with Node.js 20.19 or newer and glibc.
-ARG BASE=node:22-bookworm-slim
+# What the member runs on: any Linux image with Node.js 26 or newer and glibc.
+ARG BASE=node:26-bookworm-slim
 # What it is built on: the same, with npm.
 ARG BUILD_BASE=${BASE}
 

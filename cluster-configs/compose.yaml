@@ -11,8 +11,8 @@ x-member: &member
   build:
     context: ..
     args:
-      BASE: ${ROLLCALL_BASE:-node:22-bookworm-slim}
-      BUILD_BASE: ${ROLLCALL_BUILD_BASE:-node:22-bookworm-slim}
+      BASE: ${ROLLCALL_BASE:-node:26-bookworm-slim}
+      BUILD_BASE: ${ROLLCALL_BUILD_BASE:-node:26-bookworm-slim}
   networks: [members]
   # For the command line in the containers.
   environment:

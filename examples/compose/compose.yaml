@@ -4,7 +4,7 @@ name: shop
 include: [rollcall.yaml]
 
 x-program: &program
-  image: node:22-alpine
+  image: node:26-alpine
   restart: unless-stopped
   volumes: ["./shop:/shop:ro"]
   healthcheck:

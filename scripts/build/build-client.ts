@@ -22,7 +22,7 @@ export async function buildClient(
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    target: 'node20.19',
+    target: 'node24',
     // Jest has no `import()` by default.
     supported: { 'dynamic-import': false },
     // webpack would run the AMD branch of a bundled package, and replace the exports of the whole file.

@@ -74,7 +74,7 @@ async function bundle(): Promise<readonly Metafile[]> {
       bundle: true,
       format: 'cjs',
       platform: 'node',
-      target: 'node20.19',
+      target: 'node24',
       // Compile `import()` to `require`, which loads both ESM and CommonJS: runProgram provides no other loader.
       supported: { 'dynamic-import': false },
       // classic-level looks for its native library next to its own modules.

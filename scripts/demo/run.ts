@@ -21,9 +21,7 @@ type Outcome = { readonly step: Step; readonly held: boolean; readonly measured:
 
 /** The overall outcome of the steps. `held` means that all passed. */
 type Ending =
-  | { readonly kind: 'held' }
-  | { readonly kind: 'failed' }
-  | { readonly kind: 'interrupted'; readonly by: Interruption };
+  { readonly kind: 'held' } | { readonly kind: 'failed' } | { readonly kind: 'interrupted'; readonly by: Interruption };
 
 /** One run of the demo, from startup to shutdown. */
 export class Run {

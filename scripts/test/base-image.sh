@@ -31,7 +31,7 @@ if has rollcall-base:local "$base_stamp"; then
   echo 'rollcall-base:local is there'
 else
   echo "rollcall-base:local: Debian $suite"
-  debootstrap --variant=minbase --include=iproute2,iptables,libstdc++6 "$suite" "$work/base" ${mirror:+"$mirror"} \
+  debootstrap --variant=minbase --include=iproute2,iptables,libatomic1,libstdc++6 "$suite" "$work/base" ${mirror:+"$mirror"} \
     >"$work/log" || { tail -n 20 "$work/log" >&2; exit 1; }
   rm -rf "$work/base/var/cache/apt" "$work/base/var/lib/apt/lists" "$work/base/usr/share/"{doc,locale,man}
   install -D "$(readlink -f "$(command -v node)")" "$work/base/usr/local/bin/node"

@@ -89,7 +89,7 @@ function numbers(text: string): readonly number[] {
 /** The inverse of `numbers`: collapses consecutive numbers into ranges. */
 function ranges(list: readonly number[]): string {
   const parts: string[] = [];
-  for (let at = 0; at < list.length; ) {
+  for (let at = 0; at < list.length;) {
     let end = at;
     while (end + 1 < list.length && list[end + 1] === (list[end] ?? 0) + 1) end++;
     parts.push(end === at ? `${list[at]}` : `${list[at]}-${list[end]}`);

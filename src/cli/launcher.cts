@@ -2,8 +2,7 @@
 // The `rollcall` executable. CommonJS on purpose: the statements below run before any module of ours is loaded,
 // and so before anything can have started libuv's thread pool, whose size is read once, at its first use.
 
-const nodeMajorMin = 20;
-const nodeMinorMin = 19;
+const nodeMajorMin = 26;
 
 // File syncs, LevelDB and name lookups share this pool; with the default of four threads a log write waits behind
 // them for seconds (measured: 5.6 s), long enough to lose leadership.
@@ -43,10 +42,10 @@ function raiseOomScore(): void {
   }
 }
 
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (major < nodeMajorMin || (major === nodeMajorMin && minor < nodeMinorMin)) {
+// The executable brings its own version; see scripts/release/node-binary.ts.
+if (Number.parseInt(process.versions.node, 10) < nodeMajorMin && !process.getBuiltinModule?.('node:sea')?.isSea()) {
   process.stderr.write(
-    `rollcall needs Node.js ${nodeMajorMin}.${nodeMinorMin} or newer, this is ${process.versions.node} ` +
+    `rollcall needs Node.js ${nodeMajorMin} or newer, this is ${process.versions.node} ` +
       `(${process.execPath}). Install a newer one and try again.\n`,
   );
   process.exitCode = 2;

@@ -127,7 +127,9 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
     .exitOverride()
     .configureOutput({
       writeOut: (text) => void io.stdout.write(text),
-      writeErr: (text) => void (quietErrors || io.stderr.write(text)),
+      writeErr: (text) => {
+        if (!quietErrors) io.stderr.write(text);
+      },
       // `runCli` prints errors, because it knows what to try next.
       outputError: () => {},
       getOutHelpWidth: () => helpColumns,

@@ -170,7 +170,7 @@ export class IdentityKeeper {
 
   async #keep(): Promise<void> {
     const { signal } = this.#stopped;
-    for (let nextMs: number = identityLimits.syncMsMin; ; ) {
+    for (let nextMs: number = identityLimits.syncMsMin; ;) {
       await pause(this.#options.clock, nextMs, signal);
       if (signal.aborted) return;
       const result = await this.#attempt(undefined);

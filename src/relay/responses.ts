@@ -1,5 +1,5 @@
 // What a relay says itself. No byte of these connections reaches the program.
-import { createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttp2Server, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Rejection } from './verdict.ts';
 
@@ -35,7 +35,7 @@ export function respond(
 
 function rejectHttp2(socket: Socket, { reason, text }: Rejection): void {
   const server = createHttp2Server({ settings: { maxConcurrentStreams: 100 }, maxSessionMemory: 1 });
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     stream.on('error', () => undefined).resume();
     if (stream.destroyed || stream.closed) return;
     const marked = { 'rollcall-rejected': reason };

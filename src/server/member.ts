@@ -61,7 +61,6 @@ import type { Validity } from '../domain/security/certificate-age.ts';
 import type { SpaceWait } from './storage/startup-space.ts';
 import type { TlsPaths } from './tls/tls-files.ts';
 import { threadReader } from './threads/reader-thread.ts';
-import { hasThreads } from './threads/worker-start.ts';
 import type { IssuerOf } from '../registry/api/issuer/identity-types.ts';
 import type { ConfigApi } from '../registry/api/config/config-api.ts';
 
@@ -153,7 +152,7 @@ export interface MemberOptions
   readonly awaitSpace?: (wait: SpaceWait) => Promise<void>;
   /** Called once if consensus has its own thread: whether the system gives that a higher priority. */
   readonly onPriority: (isRaised: boolean) => void;
-  /** Run consensus on its own thread, if possible: see hasThreads. */
+  /** Run consensus on its own thread. */
   readonly consensusThread: boolean;
 }
 
@@ -441,7 +440,7 @@ function consensusOf(options: MemberOptions, times: ReplicaTimes, disk: Disk): C
   const { host, port } = listenPeer;
   const { tls } = options;
   const { garbage: garbageBytesMax, logCache: logCacheBytes } = memoryShares(options.memory?.budgetBytes);
-  if (options.consensusThread && hasThreads()) {
+  if (options.consensusThread) {
     const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
     const ticks = { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax };
     return startConsensusThread({

@@ -149,7 +149,7 @@ async function endLeases(replica: MemberReplica, options: ExpireOptions): Promis
 }
 
 function* viewsOf({ state }: MemberReplica, namespace: string, service: string): Iterable<Uint8Array> {
-  for (let afterId = '', more = true; more; ) {
+  for (let afterId = '', more = true; more;) {
     const page = state.views(namespace, service, afterId, viewsPerPage, pageBytesMax);
     yield* page.views;
     ({ lastId: afterId, more } = page);

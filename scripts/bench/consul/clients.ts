@@ -32,7 +32,9 @@ export class Clients {
 
   /** Queries the healthy instances of a service. Returns responses per second. */
   read(service: string, count: number, lanes: number): Promise<number> {
-    return this.#rate(count, lanes, async (i) => void (await this.#ask(`/v1/health/service/${service}?passing`, i)));
+    return this.#rate(count, lanes, async (i) => {
+      await this.#ask(`/v1/health/service/${service}?passing`, i);
+    });
   }
 
   /**

@@ -48,7 +48,9 @@ export function churnKey(member: MeasuredMember, rounds: number): Promise<void> 
 }
 
 export function grow(member: MeasuredMember, rounds: number): Promise<void> {
-  return churn(member, 'grow', rounds, async () => void (await register(member.client, 50_000, 200)));
+  return churn(member, 'grow', rounds, async () => {
+    await register(member.client, 50_000, 200);
+  });
 }
 
 export async function fillBudget(member: MeasuredMember): Promise<void> {

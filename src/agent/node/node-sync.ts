@@ -172,7 +172,9 @@ export class NodeSync {
   leave(): Promise<void> {
     this.#isStopped = true;
     const nothing = { Services: [], ScopedServices: [], Checks: [], IsLeaving: true };
-    return this.#enqueue(async () => void (await this.#sendReport(nothing)));
+    return this.#enqueue(async () => {
+      await this.#sendReport(nothing);
+    });
   }
 
   /** A change has taken effect by now, so a full disk must not fail it. Each sync tries again. */

@@ -24,7 +24,7 @@ export function parseEnv(text: string, file: string): PlacedKey[] {
   const problems: FileProblem[] = [];
   const keys: PlacedKey[] = [];
   let line = 0;
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     line++;
     const at = line;
     const end = lineEnd(text, start);

@@ -23,7 +23,7 @@ const pageSizeMax = 1_000;
 export async function recentChanges(client: RollcallClient, query: ChangesQuery): Promise<RecentChanges> {
   const { limit = Number.POSITIVE_INFINITY, sinceTimeMs, ...options } = query;
   const all: Entry[] = [];
-  for (let { beforeRevision } = options; ; ) {
+  for (let { beforeRevision } = options; ;) {
     const pageSize = Math.min(limit - all.length, pageSizeMax);
     const page = await readPage(client, { ...options, beforeRevision, limit: pageSize });
     for (const change of entriesOf(page)) {

@@ -32,7 +32,9 @@ export interface Ports {
  */
 export async function anyPorts({ host }: DevNetwork): Promise<Ports> {
   const [client, peer] = await Promise.all([probe(0, host), probe(0, loopback)]);
-  const release = async (): Promise<void> => void (await Promise.all([client?.release(), peer?.release()]));
+  const release = async (): Promise<void> => {
+    await Promise.all([client?.release(), peer?.release()]);
+  };
   if (client !== undefined && peer !== undefined) {
     return { row: [client.port, peer.port, 0, 0], consul: undefined, dns: 0, release };
   }

@@ -33,7 +33,7 @@ export class MutualAgents {
     const agent = this.#agents.get(tls) ?? this.#open(tls);
     const { hostname, port, protocol } = new URL(String(options.origin));
     const origin = `https://${hostname}:${port || (protocol === 'http:' ? 80 : 443)}`;
-    const secured = { ...options, origin, servername: tls.options.servername };
+    const secured = { ...options, origin, servername: tls.options.servername } as Undici.Dispatcher.DispatchOptions;
     const hasCapacity = agent.dispatch(secured, handler);
     // The call had picked its instance before the change.
     if (tls.retired.aborted) this.#close(tls);

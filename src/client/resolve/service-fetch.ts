@@ -166,7 +166,7 @@ let mutualAgents: MutualAgents | undefined;
 /** Loads undici lazily: most programs do not use `fetch`. */
 async function connections(): Promise<Agent> {
   // Loads Node's built-in undici first. Otherwise ours would become the dispatcher of the program's own `fetch`.
-  void new Headers();
+  new Headers().has('host');
   const undici = await import('undici');
   agent ??= forgivingAgent(undici, new SystemClock());
   mutualAgents ??= new MutualAgents(undici, new SystemClock());

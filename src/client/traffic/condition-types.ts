@@ -61,10 +61,7 @@ export type CheckFailure =
 
 /** The target of a drain: one instance, a version, a zone, or the whole service. */
 export type DrainSelector =
-  | { readonly id: string }
-  | { readonly version: string }
-  | { readonly zone: string }
-  | { readonly all: true };
+  { readonly id: string } | { readonly version: string } | { readonly zone: string } | { readonly all: true };
 
 /** What `drain` and `undrain` accept: a selector, or the instances on one host. */
 export type DrainScope = DrainSelector | { readonly host: string };

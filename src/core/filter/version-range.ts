@@ -92,7 +92,7 @@ function parseAlternative(text: string): Comparator[] | string {
   if (text === '') return 'is missing a version; write * for any';
   if (hyphen.test(text)) return parseHyphen(text);
   const comparators: Comparator[] = [];
-  for (let rest = text; rest !== ''; ) {
+  for (let rest = text; rest !== '';) {
     const found = term.exec(rest);
     assert(found !== null, 'a term starts at every non-space character');
     const partial = parsePartial(found[2] ?? '');

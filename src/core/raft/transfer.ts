@@ -4,8 +4,7 @@ import type { CoreState } from './core-state.ts';
 import type { MemberId, TransferEnd } from './types.ts';
 
 export type TransferResult =
-  | { readonly accepted: true }
-  | { readonly accepted: false; readonly reason: 'not-leader' | 'is-leader' | 'not-voter' };
+  { readonly accepted: true } | { readonly accepted: false; readonly reason: 'not-leader' | 'is-leader' | 'not-voter' };
 
 /**
  * Leader: starts a leadership transfer (thesis, section 3.10). New proposals are rejected, so that a lagging target

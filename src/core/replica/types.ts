@@ -9,8 +9,7 @@ import type { WatchTurn } from '../watch/types.ts';
 import type { ClusterAdmin } from './membership/cluster-admin.ts';
 
 export type WriteOutcome =
-  | { readonly ok: true; readonly result: CommandResult }
-  | { readonly ok: false; readonly error: RollcallError };
+  { readonly ok: true; readonly result: CommandResult } | { readonly ok: false; readonly error: RollcallError };
 
 /** The result of renewing one lease. */
 export interface RenewResult {

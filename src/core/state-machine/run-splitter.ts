@@ -15,7 +15,7 @@ export class RunSplitter {
       yield { key, value };
       return;
     }
-    for (const entry = new RunReader(value); entry.next(); ) {
+    for (const entry = new RunReader(value); entry.next();) {
       const bytes = value.subarray(entry.start, entry.end);
       const last = parseKey(this.#lastKey);
       if (last.kind === 'history') {

@@ -23,7 +23,7 @@ export function chainToRoot(
   roots: readonly X509Certificate[],
 ): { readonly chain: readonly X509Certificate[]; readonly root: X509Certificate } | undefined {
   const chain: X509Certificate[] = [];
-  for (let next: X509Certificate | undefined = certificate; next !== undefined && chain.length < depthMax; ) {
+  for (let next: X509Certificate | undefined = certificate; next !== undefined && chain.length < depthMax;) {
     const last: X509Certificate = next;
     chain.push(last);
     const root = roots.find((each) => hasSigned(each, last));

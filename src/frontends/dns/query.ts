@@ -83,7 +83,7 @@ export function readQuery(bytes: Buffer): Query | undefined {
 /** The first name in a message cannot contain a compression pointer. */
 function readName(bytes: Buffer): { readonly labels: string[]; readonly end: number } | undefined {
   const labels: string[] = [];
-  for (let at = headerBytes; at < bytes.length && at - headerBytes < nameBytesMax; ) {
+  for (let at = headerBytes; at < bytes.length && at - headerBytes < nameBytesMax;) {
     const length = bytes.readUInt8(at++);
     if (length === 0) return { labels, end: at };
     if (length > labelBytesMax) return undefined;

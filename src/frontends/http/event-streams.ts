@@ -71,7 +71,7 @@ export class EventStreams {
     const alarm = new Alarm(clock);
     const source = open(caller, () => alarm.ring());
     try {
-      for (let reportedMs = clock.monotonicMs(); !socket.destroyed; ) {
+      for (let reportedMs = clock.monotonicMs(); !socket.destroyed;) {
         evicted.throwIfAborted();
         assertServing();
         const lost = access.endOf(caller);

@@ -3,14 +3,7 @@ import type { ReplicaStatus } from '../../core/replica/types.ts';
 
 /** Why a member does not serve. */
 type NotServingReason =
-  | 'forming'
-  | 'starting'
-  | 'stopping'
-  | 'failed'
-  | 'fenced'
-  | 'repairing'
-  | 'no-leader'
-  | 'apply-lag';
+  'forming' | 'starting' | 'stopping' | 'failed' | 'fenced' | 'repairing' | 'no-leader' | 'apply-lag';
 
 /** The /healthz response. It contains no client data. */
 export interface HealthReport {

@@ -57,7 +57,7 @@ export function parseXdsRequest(bytes: Uint8Array, isDelta: boolean): XdsRequest
   const lists = { names: [], unsubscribed: [], versions: [] };
   const request: XdsRequest = { node: undefined, typeUrl: '', nonce: '', rejection: undefined, ...lists };
   return readable(() => {
-    for (const reader = new WireReader(bytes); reader.next(); ) {
+    for (const reader = new WireReader(bytes); reader.next();) {
       const field = (isDelta ? deltaFields : completeFields)[reader.field];
       if (field === 'node') request.node = reader.bytes();
       else if (field === 'type') request.typeUrl = reader.string();
@@ -85,7 +85,7 @@ export function readable<T>(read: () => T): T {
 
 /** Yields each value of a string or message field. Throws WireError. */
 export function* valuesIn(message: Uint8Array | undefined, field: number): Generator<Uint8Array, void, undefined> {
-  for (const reader = new WireReader(message ?? new Uint8Array(0)); reader.next(); ) {
+  for (const reader = new WireReader(message ?? new Uint8Array(0)); reader.next();) {
     if (reader.field === field) yield reader.bytes();
     else reader.skip();
   }

@@ -92,8 +92,15 @@ export class HttpForwarder {
         reject,
       });
       const body = hasBody(request) ? bodyOf(request, attempt) : null;
-      // Undici also accepts iterables and a server name, although its types do not.
-      const options = { origin, path, method, headers, body: body as Readable | null, servername: tls?.servername };
+      // Undici also accepts iterables, although its types do not.
+      const options = {
+        origin,
+        path,
+        method,
+        headers,
+        body: body as Readable | null,
+        ...(tls?.servername && { servername: tls.servername }),
+      };
       // A remote gateway has no identity of the service. It presents its own to the instance.
       if (server.mutual && !hop) this.#mutual.dispatch(server.mutual, options, attempt);
       else agent.dispatch(options, attempt);

@@ -166,7 +166,9 @@ export class GatewayServer {
     const { request, response } = call;
     // The /service prefix also works for a service named like a built-in route.
     const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
-    const enter = async (service: string): Promise<void> => void (await this.serviceOf(service, report));
+    const enter = async (service: string): Promise<void> => {
+      await this.serviceOf(service, report);
+    };
     const describeFailure = (id: string, error: Error): string => report.describeFailure(id, error);
     const reply = await this.#options.respondPlain({ ...call, describeFailure, enter, forwarded });
     if ('json' in reply) {

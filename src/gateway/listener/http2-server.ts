@@ -52,16 +52,19 @@ export function createHttp2Server({ clock, http1, onGrpc }: Http2ServerOptions):
     session.setLocalWindowSize(connectionWindowBytes);
     keepAlive(session, clock);
   });
-  server.on('stream', (stream, headers, _flags, raw: readonly string[] = []) => {
-    stream.on('error', () => undefined);
-    if (grpcType.test(headers['content-type'] ?? '')) {
-      onGrpc(stream, headers, raw);
-      return;
-    }
-    // Node handles `expect` only if there is a `request` listener.
-    if (headers.expect?.toLowerCase() === '100-continue') stream.additionalHeaders({ ':status': 100 });
-    http1.emit('request', ...asHttp1(stream, headers, raw));
-  });
+  server.on(
+    'stream',
+    (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, _flags: number, raw: readonly string[] = []) => {
+      stream.on('error', () => undefined);
+      if (grpcType.test(headers['content-type'] ?? '')) {
+        onGrpc(stream, headers, raw);
+        return;
+      }
+      // Node handles `expect` only if there is a `request` listener.
+      if (headers.expect?.toLowerCase() === '100-continue') stream.additionalHeaders({ ':status': 100 });
+      http1.emit('request', ...asHttp1(stream, headers, raw));
+    },
+  );
   return server;
 }
 

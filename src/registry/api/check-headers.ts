@@ -59,7 +59,7 @@ function withoutHeaders(spec: Uint8Array): Uint8Array {
 function targetOf(spec: Uint8Array): string {
   let namespace = '';
   let service = '';
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (reader.field === 1) namespace = reader.string();
     else if (reader.field === 2) service = reader.string();
     else reader.skip();

@@ -69,7 +69,7 @@ export class StateFollower {
   }
 
   #readSome(): void {
-    for (let read = 0; read < readPerTurnMax; ) {
+    for (let read = 0; read < readPerTurnMax;) {
       const page = this.#reading?.next();
       if (page?.done !== false) {
         this.#reading = undefined;

@@ -142,7 +142,7 @@ export class ReleaseScan {
   }
 
   *#scan(state: () => Registry, namespace: string): Generator<void, void> {
-    for (let after = '', count = pageMax; count === pageMax; ) {
+    for (let after = '', count = pageMax; count === pageMax;) {
       count = 0;
       for (const { id } of state().table(configTableName).records(configScope(namespace), after)) {
         if (releasedKeyOf(id) !== undefined && this.#keys.length < problemLimits.listedMax)

@@ -8,7 +8,7 @@ const [tagsField, metadataField] = [7, 8];
 
 export function tagsOf(spec: Uint8Array): string[] {
   const tags = [];
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (reader.field === tagsField) tags.push(reader.string());
     else reader.skip();
   }
@@ -17,7 +17,7 @@ export function tagsOf(spec: Uint8Array): string[] {
 
 export function metadataOf(spec: Uint8Array): Map<string, string> {
   const metadata = new Map<string, string>();
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (reader.field !== metadataField) reader.skip();
     else {
       const entry = reader.bytes();

@@ -109,7 +109,7 @@ function preferred(
 
 /** Whether a sync has made the instance. */
 export function isSyncCopy(view: Uint8Array): boolean {
-  for (const reader = new WireReader(specOf(view)); reader.next(); ) {
+  for (const reader = new WireReader(specOf(view)); reader.next();) {
     if (reader.field !== metadataField) reader.skip();
     else if (marksCopy(reader.bytes())) return true;
   }

@@ -81,7 +81,7 @@ function withTag(tag: string): ViewMatcher {
     key: `tag in any case ${tag}`,
     mayNameRole: true,
     matches: (view) => {
-      for (const reader = new WireReader(specOf(view)); reader.next(); ) {
+      for (const reader = new WireReader(specOf(view)); reader.next();) {
         if (reader.field !== tagsField) reader.skip();
         else if (reader.string().toLowerCase() === tag) return true;
       }

@@ -13,13 +13,17 @@ export interface Heap {
   /** Objects alone, and the size at which V8 ends the thread. */
   objectBytes(): number;
   objectBytesMax(): number;
-  /** `release` also returns free pages to the system, which Node.js 22 and later keep otherwise. */
+  /** `release` also returns free pages to the system, which V8 keeps otherwise. */
   collect(kind: 'young' | 'all' | 'release'): void;
 }
 
 let collectGarbage: ((...options: readonly unknown[]) => void) | undefined;
-/** The arguments of V8's `gc`. Node.js 20 takes any argument for `young`. */
-const gcArguments = { young: [true], all: [], release: [{ type: 'major', flavor: 'last-resort' }] } as const;
+/** The arguments of V8's `gc`. */
+const gcArguments = {
+  young: [{ type: 'minor' }],
+  all: [],
+  release: [{ type: 'major', flavor: 'last-resort' }],
+} as const;
 
 export const threadHeap: Heap = {
   bytes: () => {

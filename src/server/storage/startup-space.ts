@@ -25,7 +25,7 @@ export type SpaceWait = Pick<StartupSpaceOptions, 'failures' | 'isOver' | 'space
 export async function awaitStartupSpace(options: StartupSpaceOptions): Promise<void> {
   const { disk, clock, failures = 0, onWait, isOver, space = new DiskSpace(disk) } = options;
   const extraBytes = failures === 0 ? 0 : failures * compactionBytes(await activeStateBytes(disk));
-  for (let hasWaited = false; !isOver(); ) {
+  for (let hasWaited = false; !isOver();) {
     const { freeBytes, reservedBytes, workBytes } = await space.read();
     const neededBytes = workBytes + extraBytes;
     if (freeBytes >= neededBytes) return;

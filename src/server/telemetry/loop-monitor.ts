@@ -1,4 +1,4 @@
-import type { IntervalHistogram } from 'node:perf_hooks';
+import type { ELDHistogram } from 'node:perf_hooks';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
@@ -18,7 +18,7 @@ const nanosPerMs = 1e6;
 /** Measures event loop delay, and logs long delays. */
 export class LoopMonitor {
   readonly #options: LoopMonitorOptions;
-  readonly #delay: IntervalHistogram;
+  readonly #delay: ELDHistogram;
   #timer: Timer;
 
   constructor(options: LoopMonitorOptions) {

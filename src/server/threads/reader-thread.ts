@@ -6,14 +6,14 @@ import { unpackRecords } from '../../core/storage/state/cache-blocks.ts';
 import type { ThreadReader } from '../../core/storage/state/level-state-store.ts';
 import type { PackedRecordSink } from '../../core/storage/state/state-store.ts';
 import type { FromReader, ToReader } from './reader-worker.ts';
-import { hasThreads, startReaderWorker } from './worker-start.ts';
+import { startReaderWorker } from './worker-start.ts';
 
 /** A full member with a smaller budget has no memory for another thread. */
 const budgetBytesMin = 1024 * 1024 * 1024;
 
-/** Returns undefined if worker threads are unavailable, there is only one core, or the memory budget is small. */
+/** Returns undefined if there is only one core, or the memory budget is small. */
 export function threadReader(budgetBytes: number = Infinity): ThreadReader | undefined {
-  return hasThreads() && availableParallelism() > 1 && budgetBytes >= budgetBytesMin ? readInThread : undefined;
+  return availableParallelism() > 1 && budgetBytes >= budgetBytesMin ? readInThread : undefined;
 }
 
 async function readInThread(path: string, add: PackedRecordSink): Promise<void> {

@@ -10,17 +10,8 @@ const resourceLimits = { maxYoungGenerationSizeMb: 12 };
 /** A thread that loads its modules in parallel to this one, and is not in use yet. */
 let early: Worker | undefined;
 
-/**
- * Whether a thread can be started. Node runs compiled code everywhere, but TypeScript only if it strips types itself: a
- * loader of the main thread, such as tsx on Node 20, does not apply to other threads.
- */
-export function hasThreads(): boolean {
-  return isCompiled || Boolean(Reflect.get(process.features, 'typescript'));
-}
-
 /** Starts the thread that the next member of this process takes. Until then it does not keep the process alive. */
 export function startWorkerEarly(): void {
-  if (!hasThreads()) return;
   early ??= startWorker();
   early.unref();
 }

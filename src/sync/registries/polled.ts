@@ -13,7 +13,7 @@ export function polled(
 ): Source {
   return {
     async *follow(signal): AsyncGenerator<SourceUpdate> {
-      for (let before: Services = new Map(); !signal.aborted; ) {
+      for (let before: Services = new Map(); !signal.aborted;) {
         const beganMs = clock.monotonicMs();
         const services = new Map(await list(signal));
         const tookMs = clock.monotonicMs() - beganMs;

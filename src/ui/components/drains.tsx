@@ -219,7 +219,9 @@ function UndrainForm(props: DrainGroup) {
       submit="End the drain"
       words={[...drainWords(names, selector), '--undo']}
       namespace={names?.namespace ?? 'default'}
-      onSubmit={async (reason) => void (await changeEach('traffic/undrain', group, { selector, reason }))}
+      onSubmit={async (reason) => {
+        await changeEach('traffic/undrain', group, { selector, reason });
+      }}
     >
       <p>These instances of {covered} get calls again if they are healthy.</p>
     </ChangeForm>

@@ -28,7 +28,7 @@ describe('a member that joins a running cluster', () => {
     vi.stubEnv('ROLLCALL_PREFERRED_SERVER', cluster.addressOf('d'));
     cleanUp(() => vi.unstubAllEnvs());
     const listing = async (...flags: string[]) => (await cli('services', '--output', 'json', ...flags)).stdout;
-    await expect.poll(listing).toMatch(/"member": ?"d"/);
+    await expect.poll(() => listing()).toMatch(/"member": ?"d"/);
     expect(await listing('--server', cluster.addressOf('a'))).toMatch(/"member": ?"a"/);
   });
 

@@ -63,10 +63,10 @@ describe('the launcher', () => {
   it('rejects a Node.js that is too old', () => {
     const preload = scratch.write(
       'older.cjs',
-      "Object.defineProperty(process.versions, 'node', { value: '20.18.3' });\n",
+      "Object.defineProperty(process.versions, 'node', { value: '24.9.0' });\n",
     );
     const result = run('process.exitCode = 0;', { ...process.env, NODE_OPTIONS: `--require ${preload}` });
     expect(result.status).toBe(2);
-    expect(result.stderr).toMatch(/needs Node\.js 20\.19 or newer, this is 20\.18\.3/);
+    expect(result.stderr).toMatch(/needs Node\.js 26 or newer, this is 24\.9\.0/);
   });
 });

@@ -147,7 +147,9 @@ describe('a fallback', () => {
     const call = async (): Promise<string> => (await here.client.fetch('web-cart', '/')).text();
     expect(await call()).toBe('home');
     await here.client.setPolicy('*', { fallback: { clusters: ['us', 'eu'] } });
-    onTestFinished(async () => void (await here.client.setPolicy('*', { fallback: null })));
+    onTestFinished(async () => {
+      await here.client.setPolicy('*', { fallback: null });
+    });
     await expect.poll(() => percentsOf('web-cart')).toEqual([0, 0]);
     await Promise.all([idsOf('web-cart', 'us'), idsOf('web-cart', 'eu')]);
     await here.remove('web-cart', own);
@@ -173,7 +175,8 @@ async function gatewayOf(place: Place, settings: object): Promise<number> {
 
 it('a cluster behind a gateway is called only through the local gateway, with TLS and a token', async () => {
   const chatty = await ChattyService.start();
-  await Promise.all([us.put('web', await serve('far')), us.put('greeter', chatty.port, {}, 'grpc')]);
+  await us.put('web', await serve('far'));
+  await us.put('greeter', chatty.port, {}, 'grpc');
   const tokenFile = here.cluster.scratch.write('gateway.token', 'a-token-between-gateways');
   const [certificate, key] = ['crt', 'key'].map((ending) => eu.cluster.scratch.file(`tls/a/member.${ending}`));
   const far = await gatewayOf(us, { tls: { certificate, key }, callers: { home: { tokenFile } } });

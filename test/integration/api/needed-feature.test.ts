@@ -72,7 +72,9 @@ function writeOf(
   return new Promise((resolve, reject) => {
     const open = { sessionId: 0, ttlMs: 5_000, requestId: '', attachment: 0, clusterId: '' };
     const sink = {
-      send: (response: SessionResponse) => void (response.kind === 'written' && resolve(response)),
+      send: (response: SessionResponse) => {
+        if (response.kind === 'written') resolve(response);
+      },
       end: (error: RollcallError | undefined) => reject(error ?? new Error('the session was closed')),
     };
     hub.open(open, sink, caller).receive(command);

@@ -1,5 +1,5 @@
 // Random states, files and identities: `apply --diff` names what the real run does, and `apply` accepts each dump.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { execute } from '../../../src/cli/apply/execution.ts';
@@ -114,7 +114,7 @@ const outcomesOf = (objects: Listed): Record<string, string> =>
 
 it('previews what the real run does, and accepts each dump', async () => {
   let number = 0;
-  const property = fc.asyncProperty(files, fc.array(applying, { maxLength: 1 }), byHand, applying, async (...given) => {
+  const property = fc.property(files, fc.array(applying, { maxLength: 1 }), byHand, applying, async (...given) => {
     const [first, earlier, lines, last] = given;
     const own = (text: string): string => text.replaceAll('@', String(number));
     const apply = ({ flags, text, who }: typeof last, more = ''): Promise<CliResult> =>

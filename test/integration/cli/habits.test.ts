@@ -42,7 +42,7 @@ describe('--all-namespaces', () => {
 
   it('pages through the history of all', async () => {
     const ids: string[] = [];
-    for (let before = 1_000; before > 0 && ids.length < 10; ) {
+    for (let before = 1_000; before > 0 && ids.length < 10;) {
       const page = JSON.parse(await run(`history -A --limit 1 --before ${before} -ojson`)) as {
         changes: { key: { id: string } }[];
         nextBeforeRevision: number;

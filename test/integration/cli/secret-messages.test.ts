@@ -1,7 +1,7 @@
 // No message quotes a secret, whichever parser rejects it.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { readConfigFiles } from '../../../src/agent/config/config-files.ts';
 import { withoutCredentials } from '../../../src/base/text/secret-text.ts';
@@ -32,7 +32,7 @@ const checked = (header: string): string =>
 it('quotes no part of a generated password that a template has put into a file', async () => {
   const signs = fc.string({ unit: fc.constantFrom(...'>|*&!%@`"\'\\#,[]{}?-$= \t\n“”é'.split('')), maxLength: 2 });
   const password = fc.tuple(signs, fc.constantFrom('Hunter', '31337'), signs, fc.constantFrom('', 'Hunter'), signs);
-  const property = fc.asyncProperty(password, async (parts) => {
+  const property = fc.property(password, async (parts) => {
     const text = parts.join('');
     const settings = [`a:\n  $value: ${text}\n  $secret: true`, `a: { $secret: true, $value: ${text} }`];
     const files = [

@@ -8,7 +8,7 @@ import { MutualTls } from '../../../src/client/mutual-tls/mutual-tls.ts';
 import { must } from '../../../src/base/assert.ts';
 import { certificateOf, IdentityDirectory, idOf, nameOf, newRoot } from '../../kit/support/client/identities.ts';
 import { TestRelay } from '../../kit/support/client/ruled-service.ts';
-import { createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { listen } from '../../kit/fixtures/servers.ts';
 
 const root = await newRoot('root');
@@ -18,7 +18,7 @@ async function trace(protocol: string, service: string, state: 'valid' | 'expire
   const rejection = { ':status': 200, 'grpc-status': status.PERMISSION_DENIED, 'grpc-message': 'not%20listed' };
   const server =
     protocol === 'grpc'
-      ? createHttp2Server().on('stream', (stream) => stream.respond(rejection, { endStream: true }))
+      ? createHttp2Server().on('stream', (stream: ServerHttp2Stream) => stream.respond(rejection, { endStream: true }))
       : createServer((_, response) =>
           response.writeHead(403, { 'rollcall-rejected': 'not-listed' }).end('not listed\n'),
         );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   formatDuration,
@@ -29,8 +29,8 @@ describe('option parsing', () => {
     },
   );
 
-  it('round-trips durations to a tenth of a second', () => {
-    fc.assert(
+  it('round-trips durations to a tenth of a second', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 86_400_000 }), (ms) => {
         const grain = ms < 1_000 ? 1 : 100;
         expect(Math.abs(parseDuration(formatDuration(ms)) - ms)).toBeLessThan(grain);

@@ -71,7 +71,7 @@ describe.each(['http', 'grpc'])('over %s', (protocol) => {
     const { call } = caller();
     expect(await call()).toMatch(problem);
     await member.set({ ports: [relay.port, (await TestRelay.start(port, web, root)).port] });
-    await expect.poll(call).toBe('hello');
+    await expect.poll(() => call()).toBe('hello');
     expect([await call(), await call(), relay.senders.size]).toEqual(['hello', 'hello', 0]);
   });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { applyBatch } from '../../../src/client/watch/batch-queue.ts';
@@ -149,8 +149,8 @@ describe('the changes of a set', () => {
     events: fc.array(event, { maxLength: 6 }),
   });
 
-  it('transform each set into the next, listing only changed instances, once each', () => {
-    fc.assert(
+  it('transform each set into the next, listing only changed instances, once each', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const set = new Map<string, Instance>();
         const replayed = new Map<string, Instance>();

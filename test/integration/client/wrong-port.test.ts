@@ -87,7 +87,9 @@ describe.each([
     const address = await start();
     expect((await client(address, good.address).watch().next()).value?.to).toBe(5);
     const live = new Promise<void>((resolve, reject) => {
-      const onState = (state: string): void => void (state === 'live' && resolve());
+      const onState = (state: string): void => {
+        if (state === 'live') resolve();
+      };
       client(address, good.address).openSession({ onState, onEnded: reject });
     });
     await live;

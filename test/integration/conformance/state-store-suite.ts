@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/domain/errors.ts';
@@ -84,7 +84,7 @@ function contents({ store, reopen }: SuiteContext): void {
     let index = 0;
     const model = new Map<string, Buffer>();
     await fc.assert(
-      fc.asyncProperty(fc.array(flush, { maxLength: 4 }), fc.boolean(), async (flushes, restart) => {
+      fc.property(fc.array(flush, { maxLength: 4 }), fc.boolean(), async (flushes, restart) => {
         for (const changes of flushes) {
           for (const { key: changed, value: set } of changes) {
             if (set === undefined) model.delete(changed);

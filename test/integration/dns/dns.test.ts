@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { type Answer, type DecodedPacket, decode, encode, type SrvData, streamEncode } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { dnsLimits, DnsServer } from '../../../src/frontends/dns/dns-server.ts';
@@ -316,7 +316,7 @@ it('a change counts as acknowledged once earlier responses have expired from cac
   expect(known()).toEqual([2]);
 });
 
-it('a corrupt query gets a well-formed response within the size limit, or none', () => {
+it('a corrupt query gets a well-formed response within the size limit, or none', async () => {
   const { answer } = setUp(40);
   const whole = encode(queryOf('_web._tcp.service.consul', 'SRV', 600));
   const changes = fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 3 });
@@ -328,7 +328,7 @@ it('a corrupt query gets a well-formed response within the size limit, or none',
     expect(decode(answered).type).toBe('response');
     expect(decode.bytes).toBe(answered.length);
   });
-  fc.assert(property, { seed: 1, numRuns: 10_000 });
+  await fc.assert(property, { seed: 1, numRuns: 10_000 });
 });
 
 describe('the server', () => {

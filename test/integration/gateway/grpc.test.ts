@@ -102,7 +102,7 @@ async function rawInstance(
   let last: Socket | undefined;
   const server = createServer();
   server.on('connection', (socket: Socket) => (last = socket));
-  server.on('stream', (stream) =>
+  server.on('stream', (stream: ServerHttp2Stream) =>
     onStream(
       stream.on('error', () => undefined),
       last,

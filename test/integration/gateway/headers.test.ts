@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import { connect, createServer, type Socket } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { listen } from '../../kit/fixtures/servers.ts';
 import { eventually } from '../../kit/fixtures/waiting.ts';
@@ -167,7 +167,7 @@ async function callOverHttp2(port: number, request: Message, own: http2.Outgoing
 
 it('passes headers and trailers on over HTTP/1.1, also if the body comes later', () =>
   fc.assert(
-    fc.asyncProperty(messages, messages, fc.boolean(), fc.boolean(), async (request, response, isLate, hasCors) => {
+    fc.property(messages, messages, fc.boolean(), fc.boolean(), async (request, response, isLate, hasCors) => {
       const [head, rest] = encode('HTTP/1.1 200 OK', response);
       let sendRest = (): void => undefined;
       respond = (socket) => {
@@ -187,7 +187,7 @@ it('passes headers and trailers on over HTTP/1.1, also if the body comes later',
 
 it('passes them on for a caller with HTTP/2', () =>
   fc.assert(
-    fc.asyncProperty(messages, messages, fc.boolean(), async (request, response, hasLength) => {
+    fc.property(messages, messages, fc.boolean(), async (request, response, hasLength) => {
       respondWith(response);
       const own = hasLength ? { 'content-length': request.body.length, trailer: 'x' } : {};
       expectPassed(response, await callOverHttp2(gateway.port, request, own), lowerCase);
@@ -198,7 +198,7 @@ it('passes them on for a caller with HTTP/2', () =>
 
 it('passes them on in an upgrade, whether the instance accepts it or not', () =>
   fc.assert(
-    fc.asyncProperty(messages, messages, fc.boolean(), async (asked, answered, isAccepted) => {
+    fc.property(messages, messages, fc.boolean(), async (asked, answered, isAccepted) => {
       const upgrading = (message: Message): Message => {
         const headers: Field[] = [...message.headers, ['Connection', 'Upgrade'], ['Upgrade', 'chat']];
         return { ...message, headers, trailers: undefined };
@@ -214,17 +214,19 @@ it('passes them on in an upgrade, whether the instance accepts it or not', () =>
 
 it('passes the metadata of gRPC on', async () => {
   let response = plain;
-  const server = http2.createServer().on('stream', (stream, _headers, _flags, raw: string[] = []) => {
-    void receive(stream, raw).then((request) => {
-      seen = request;
-      stream.respond(grouped(response.headers), { waitForTrailers: true });
-      finish(stream, { ...response, trailers: [['grpc-status', '0'], ...(response.trailers ?? [])] });
+  const server = http2
+    .createServer()
+    .on('stream', (stream: http2.ServerHttp2Stream, _headers: unknown, _flags: number, raw: string[] = []) => {
+      void receive(stream, raw).then((request) => {
+        seen = request;
+        stream.respond(grouped(response.headers), { waitForTrailers: true });
+        finish(stream, { ...response, trailers: [['grpc-status', '0'], ...(response.trailers ?? [])] });
+      });
     });
-  });
   const grpc = await TestGateway.start({ ports: [await listen(server)], protocol: 'grpc' });
   const own = { 'content-type': 'application/grpc', 'rollcall-service': 'greeter' };
   await fc.assert(
-    fc.asyncProperty(anyFields, messages, async (headers, given) => {
+    fc.property(anyFields, messages, async (headers, given) => {
       response = given;
       expectPassed(response, await callOverHttp2(grpc.port, { ...plain, headers }, own), lowerCase);
       expectPassed({ ...plain, headers }, seen, lowerCase);

@@ -161,7 +161,9 @@ describe('a call through the gateway', () => {
     const endless = await serveHttp((request, response) => {
       gone = once(request.socket, 'close');
       response.writeHead(503);
-      const more = (): void => void (request.socket.destroyed || response.write('busy', () => setImmediate(more)));
+      const more = (): void => {
+        if (!request.socket.destroyed) response.write('busy', () => setImmediate(more));
+      };
       more();
     });
     const { url } = await gatewayTo(endless, await serveHttp((_, response) => response.end('ok')));

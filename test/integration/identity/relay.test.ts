@@ -352,7 +352,11 @@ it('listens only while its program does, and nothing stands in the way', async (
 
 it.runIf(process.platform === 'linux')('opens no connections to see that its program still listens', async () => {
   let accepted = 0;
-  const { relay, state } = await startRelay('report', { serve: () => void accepted++ });
+  const { relay, state } = await startRelay('report', {
+    serve: () => {
+      accepted++;
+    },
+  });
   await until(() => state.examinations > 1);
   expect([accepted, relay.isListening]).toEqual([1, true]);
 });

@@ -1,5 +1,10 @@
 import { createServer as createHttpServer, type RequestListener } from 'node:http';
-import { constants, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
+import {
+  constants,
+  createServer as createHttp2Server,
+  type ServerHttp2Stream,
+  type IncomingHttpHeaders,
+} from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer, isIP, type Server as NetServer, Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
@@ -298,7 +303,7 @@ describe('a probe over gRPC', () => {
   it('speaks HTTP/2 as servers expect it', async () => {
     const seen: unknown[] = [];
     const server = createHttp2Server({ paddingStrategy: constants.PADDING_STRATEGY_MAX });
-    server.on('stream', (stream, headers) => {
+    server.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       seen.push(headers[':method'], headers[':path'], headers[':authority'], headers['content-type'], headers.te);
       // Responds in pieces, and only after the client has acknowledged a ping.
       stream.session?.ping(() => {
@@ -341,7 +346,9 @@ describe('a probe over gRPC', () => {
       (stream) => stream.session?.destroy(),
     ];
     for (const respond of responses) {
-      const server = createHttp2Server().on('stream', (stream) => respond(stream.on('error', () => undefined)));
+      const server = createHttp2Server().on('stream', (stream: ServerHttp2Stream) =>
+        respond(stream.on('error', () => undefined)),
+      );
       expect([respond, await probe({ kind: 'grpc', port: await serve(server) })]).toEqual([respond, nonsense]);
     }
   });
@@ -358,7 +365,9 @@ describe('a probe over gRPC', () => {
       more();
     });
     expect(await probe({ kind: 'grpc', port: endless })).toEqual(nonsense);
-    const mute = await serve(createHttp2Server().on('stream', (stream) => stream.on('error', () => undefined)));
+    const mute = await serve(
+      createHttp2Server().on('stream', (stream: ServerHttp2Stream) => stream.on('error', () => undefined)),
+    );
     expect(await probe({ kind: 'grpc', port: mute, timeoutMs: shortMs })).toEqual(timeout);
   });
 });

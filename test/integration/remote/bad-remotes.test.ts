@@ -48,7 +48,9 @@ async function expectNamed(name: string, problem: RegExp): Promise<void> {
   expect(stdout + stderr).not.toContain('\u001b]');
   await here.put('other', 1);
   expect((await here.client.resolve('web')).endpoints).toMatchObject([{ id: 'i1' }]);
-  onTestFinished(async () => void (await here.client.setRemote(name, null)));
+  onTestFinished(async () => {
+    await here.client.setRemote(name, null);
+  });
 }
 
 const next = { kind: delta, fromRevision: 1, toRevision: 2 };

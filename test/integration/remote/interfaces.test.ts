@@ -1,7 +1,7 @@
 // Every interface must encode the same routing answer. Each random state is one service of the same two clusters.
 import { Resolver } from 'node:dns/promises';
 import { Client, credentials } from '@grpc/grpc-js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { methods } from '../../../src/gen/method-paths.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -21,8 +21,8 @@ const instances = fc.array(
   }),
   { maxLength: 6 },
 );
-const states = fc
-  .sample(
+const samples = await fc.sample(
+  fc.noBias(
     fc.record({
       local: instances,
       remote: instances,
@@ -30,9 +30,10 @@ const states = fc
       atLeast: fc.constantFrom(undefined, undefined, 1, 4),
       isOff: fc.constantFrom(false, false, true),
     }),
-    { numRuns: cases(150), unbiased: true },
-  )
-  .map((state, i) => ({ service: `s${i}`, ...state }));
+  ),
+  { numRuns: cases(150) },
+);
+const states = samples.map((state, i) => ({ service: `s${i}`, ...state }));
 type State = (typeof states)[number];
 
 interface Query {

@@ -78,7 +78,7 @@ async function openEvents(path: string): Promise<Opened> {
   const texts = (body ?? new ReadableStream()).pipeThrough(new TextDecoderStream()).getReader();
   await texts.read();
   const readOn = async (): Promise<string> => {
-    for (let last = ''; ; ) {
+    for (let last = ''; ;) {
       const { done, value } = await texts.read();
       if (done) return last;
       last = value;

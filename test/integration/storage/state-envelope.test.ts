@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -35,8 +35,8 @@ describe('the envelope of a value', () => {
     expect(decodeEnvelope(key, Buffer.from('015e4e96ae7061796c6f6164', 'hex'), 'f').toString()).toBe('payload');
   });
 
-  it('round-trips any payload, and detects a wrong key or a bit flip', () => {
-    fc.assert(
+  it('round-trips any payload, and detects a wrong key or a bit flip', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.nat(), (payload, random) => {
         const sealed = encodeEnvelope(key, payload);
         expect(sealed.length).toBe(payload.length + envelopeHeadBytes);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -88,7 +88,7 @@ describe('a snapshot on the wire', () => {
     const key = fc.string({ minLength: 1, maxLength: 20, unit: 'grapheme' });
     const pairs = fc.uniqueArray(fc.tuple(key, fc.uint8Array({ maxLength: 60 })), { selector: ([one]) => one });
     await fc.assert(
-      fc.asyncProperty(pairs, fc.integer({ min: 1, max: 70 }), async (some, chunkBytes) => {
+      fc.property(pairs, fc.integer({ min: 1, max: 70 }), async (some, chunkBytes) => {
         const content = new Map(
           some.filter(([one]) => !one.startsWith('\u0000')).map(([one, value]) => [one, Buffer.from(value)]),
         );

@@ -1,6 +1,6 @@
 // What Linkerd makes of the sync's EndpointSlices, by the rules of port_publisher.go in edge-26.8.3.
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Original } from '../../../src/sync/connector.ts';
 import { Differences } from '../../../src/sync/differences.ts';
@@ -72,7 +72,7 @@ it('never loses a served address in random replacements, also after an upgrade',
     change: fc.constantFrom('up', 'up', 'down', 'remove'),
     restarts: fc.boolean(),
   });
-  const property = fc.asyncProperty(fc.boolean(), fc.array(step, { minLength: 8 }), async (isUpgrade, steps) => {
+  const property = fc.property(fc.boolean(), fc.array(step, { minLength: 8 }), async (isUpgrade, steps) => {
     const all = new Map([instance('a', [1]), instance('b', [4])].map((each) => [each.id, each]));
     const { lost, sync } = await mesh(isUpgrade ? [...all.values()] : []);
     await sync([...all.values()]);

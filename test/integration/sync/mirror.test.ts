@@ -1,6 +1,6 @@
 // The rules of a sync, between two registries in memory, on virtual time.
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Copy,
@@ -451,7 +451,7 @@ it('converges after any updates and failures, and never removes a copy whose ori
   const action = fc.constantFrom('list', 'list-after-restart', 'events', 'source fails', 'target fails');
   const step = fc.record({ names: fc.uniqueArray(name), action, seconds: fc.constantFrom(1, 2, 30) });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 8 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 8 }), async (steps) => {
       const world = await inStep([]);
       for (const { action: what, names, seconds } of steps) {
         const from = world.target.log.length;

@@ -1,6 +1,6 @@
 import { copyFile, mkdir, readdir, readFile, rename, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { auditLimits, type AuditEvent, AuditLog } from '../../../src/server/telemetry/audit-log.ts';
 import { firstSeed } from '../../kit/project/effort.ts';
@@ -80,7 +80,7 @@ describe('the audit log', () => {
     const odd = fc.constantFrom('\n', '\u0085', '\u2028', '\u202e', '\u2066', '\u{e0001}', '\ud800', '"');
     const parts = fc.array(fc.oneof(text, odd), { maxLength: 5 });
     // As many as fit into one file.
-    const targets = fc.sample(parts, { numRuns: 20, seed: firstSeed }).map((each) => each.join(''));
+    const targets = (await fc.sample(parts, { numRuns: 20, seed: firstSeed })).map((each) => each.join(''));
     for (const target of targets) log.write({ ...change, target });
     await log.flush();
     const lines = (await readFile(file, 'utf8')).trimEnd().split('\n');

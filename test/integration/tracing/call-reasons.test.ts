@@ -2,7 +2,13 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
-import { connect, constants, createServer as createHttp2Server } from 'node:http2';
+import {
+  connect,
+  constants,
+  createServer as createHttp2Server,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import type { Server, Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
@@ -61,16 +67,19 @@ function backend(protocol: Protocol): Server {
       else fail(url.slice(1), (sent) => response.write('part', sent));
     });
   }
-  return (server as ReturnType<typeof createHttp2Server>).on('stream', (stream, headers) => {
-    const path = String(headers[':path']).replace('/test/', '');
-    const head = { 'content-type': 'application/grpc' };
-    stream.on('error', () => undefined).resume();
-    if (/^\d+$/.test(path)) return stream.respond({ ...head, 'grpc-status': path }, { endStream: true });
-    fail(path, (sent) => {
-      stream.respond(head);
-      stream.write(Buffer.alloc(5), sent);
-    });
-  });
+  return (server as ReturnType<typeof createHttp2Server>).on(
+    'stream',
+    (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+      const path = String(headers[':path']).replace('/test/', '');
+      const head = { 'content-type': 'application/grpc' };
+      stream.on('error', () => undefined).resume();
+      if (/^\d+$/.test(path)) return stream.respond({ ...head, 'grpc-status': path }, { endStream: true });
+      fail(path, (sent) => {
+        stream.respond(head);
+        stream.write(Buffer.alloc(5), sent);
+      });
+    },
+  );
 }
 
 /** Sums of the reported counts, without zeros. */

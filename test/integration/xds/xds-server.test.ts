@@ -1,6 +1,6 @@
 // Behaviour that depends on time and permissions, on a manual clock.
 import { EventEmitter } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
@@ -169,7 +169,7 @@ it('a member rejects streams beyond its limit, and accepts new ones when others 
   expect(open([]).details).toBeUndefined();
 });
 
-it('corrupt requests cause only client errors', () => {
+it('corrupt requests cause only client errors', async () => {
   const rollcall = { structValue: { fields: { services: { listValue: { values: [{ stringValue: 'web' }] } } } } };
   const node = { id: 'n', locality: { zone: 'a' }, metadata: { fields: { rollcall } } };
   const whole = requestBytes('Cluster', {
@@ -188,7 +188,7 @@ it('corrupt requests cause only client errors', () => {
       expect(error).toBeInstanceOf(RollcallError);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 5_000 });
+  await fc.assert(property, { seed: 1, numRuns: 5_000 });
 });
 
 it.each([

@@ -18,7 +18,9 @@ export function runLocally(start: MemberStart, clock: Clock): RunningMember {
   let descriptor: number | undefined = openSync(logFile, 'a');
   const destination = {
     droppedLines: 0,
-    write: (line: string) => void (descriptor !== undefined && writeSync(descriptor, line)),
+    write: (line: string) => {
+      if (descriptor !== undefined) writeSync(descriptor, line);
+    },
     close: () => Promise.resolve(),
   };
   const log = openLog({ level: config.log.level, format: 'json', memberId: id, clock, destination });

@@ -52,7 +52,12 @@ export class MemoryAgent {
       members: this.#cluster.members.map(({ id }) => new URL(`http://${id}`)),
       transport: { send: ({ host }, attempt) => this.#deliver(host, attempt), close: () => undefined },
       config: read(),
-      readConfig: async () => ({ onAccepted: () => void this.acceptedReloads++, ...read() }),
+      readConfig: async () => ({
+        onAccepted: () => {
+          this.acceptedReloads++;
+        },
+        ...read(),
+      }),
       saved: structuredClone(this.saved),
       save: async (state) => {
         if (this.isDiskFull) throw new Error('ENOSPC');

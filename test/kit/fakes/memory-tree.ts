@@ -31,7 +31,7 @@ export class MemoryInode {
   read(offset: number, length: number): Buffer {
     assert(offset >= 0 && offset + length <= this.sizeBytes, () => `read of ${length} at ${offset}`);
     const bytes = Buffer.alloc(length);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const within = (offset + at) % memoryPageBytes;
       const taken = Math.min(memoryPageBytes - within, length - at);
       this.#seen.get((offset + at - within) / memoryPageBytes)?.copy(bytes, at, within, within + taken);
@@ -111,7 +111,7 @@ export class MemoryInode {
 /** Replaces the pages that `bytes` touch; returns their numbers. */
 function put(view: Map<number, Buffer>, offset: number, bytes: Uint8Array): readonly number[] {
   const pages: number[] = [];
-  for (let at = 0; at < bytes.byteLength; ) {
+  for (let at = 0; at < bytes.byteLength;) {
     const within = (offset + at) % memoryPageBytes;
     const page = (offset + at - within) / memoryPageBytes;
     const taken = Math.min(memoryPageBytes - within, bytes.byteLength - at);

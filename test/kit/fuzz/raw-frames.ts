@@ -164,7 +164,7 @@ export function sendRaw(port: number, bytes: Uint8Array, holdMs: number): Promis
       left = true;
       socket.destroy();
     }, holdMs);
-    socket.on('data', (chunk) => received.push(chunk));
+    socket.on('data', (chunk: Buffer) => received.push(chunk));
     socket.on('error', () => undefined);
     socket.once('close', () => {
       clearTimeout(timer);

@@ -168,7 +168,7 @@ class WireCase {
         frame[this.#below(Math.min(frame.length, 120))] = this.#pick([0, 0x7f, 0xff, this.#below(256)]);
     }
     const bytes = Buffer.concat(frames);
-    for (let at = 0; at < bytes.length; )
+    for (let at = 0; at < bytes.length;)
       await this.#peer.send(bytes.subarray(at, (at += this.#pick([1, 7, 300, 65_536]))));
     for (const { id, payload, type } of this.#peer.frames.slice(this.#seen)) {
       const stream = this.#streams[(id - 1) / 2];

@@ -6,7 +6,7 @@ const zerosMin = 16;
 
 function hexOf(bytes: Uint8Array): string {
   let hex = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     let end = at;
     while (bytes[end] === 0) end += 1;
     const isRun = end - at >= zerosMin;

@@ -1,5 +1,5 @@
 // Without this, fast-check seeds each run from the time, and one commit could both pass and fail.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { firstSeed } from '../project/effort.ts';
 
 fc.configureGlobal({ seed: firstSeed });

@@ -19,7 +19,9 @@ beforeAll(async () => {
 
 function startProgram(machine: Machine, script: string): TerminalCommand {
   const program = machine.start(script);
-  onTestFinished(async () => void (await program.interrupt('SIGKILL')));
+  onTestFinished(async () => {
+    await program.interrupt('SIGKILL');
+  });
   return program;
 }
 

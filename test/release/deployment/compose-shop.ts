@@ -35,8 +35,8 @@ export async function addBaseImages(sandbox: Sandbox, onHost: (script: string) =
     printf %s ${quoted(npm)} > base/bin/npm
     chmod +x base/bin/npm
     import() { docker import --change 'ENV PATH=/usr/local/bin:/bin' - $1; }
-    tar -cf - -C base . | import node:22-alpine
-    tar -cf - -C base . -C ${dirname(modules)} node_modules | import node:22-bookworm-slim
+    tar -cf - -C base . | import node:26-alpine
+    tar -cf - -C base . -C ${dirname(modules)} node_modules | import node:26-bookworm-slim
     rm -r base`),
   );
 }

@@ -71,7 +71,7 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
 
   it('deploys without losing a call', async () => {
     const similar = '--name shop-webhooks-1 --label rollcall.version=1.0.0 --network none';
-    await sandbox.outputOf(seven(`docker run --detach ${similar} node:22-alpine node -e 'setInterval(Date, 1e6)'`));
+    await sandbox.outputOf(seven(`docker run --detach ${similar} node:26-alpine node -e 'setInterval(Date, 1e6)'`));
     const responses = await postDuring(sandbox, seven, () => sandbox.slowOutputOf(terminal(block('remove_web'))));
     console.log('deployment', responses);
     expect(Object.keys(responses.counts)).toEqual([served('1.0.0'), served('1.1.0')]);
@@ -141,7 +141,7 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
       terminal(`for each in A ShopNet; do
           docker network create $each; docker network connect $each shop-gateway-1; docker network connect $each shop-sync-1
         done
-        docker create --name both --network A ${labels} -v $PWD/shop:/shop node:22-alpine node /shop/stock.mjs
+        docker create --name both --network A ${labels} -v $PWD/shop:/shop node:26-alpine node /shop/stock.mjs
         docker network connect ShopNet both; docker start both`),
     );
     const call = "curl --fail --silent -m 9 -H 'Connection: upgrade' -H 'Upgrade: new' http://127.0.0.1:7404/both/";
@@ -174,7 +174,7 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
   it('stops calling a host that is cut off, and keeps the instances of the other', async () => {
     await sandbox.outputOf(terminal(block('docker compose down')));
     const eight = await addHost('eight', '10.0.0.8');
-    await sandbox.slowOutputOf(`(${seven('docker save rollcall node:22-alpine')}) | (${eight('docker load')})`);
+    await sandbox.slowOutputOf(`(${seven('docker save rollcall node:26-alpine')}) | (${eight('docker load')})`);
 
     const cluster = 'docs/operating/cluster.md';
     const command = `${process.execPath} ${join(root, 'dist/cli/launcher.cjs')}`;

@@ -11,7 +11,9 @@ it('one trace goes from a caller through the gateway to two services, with a ret
   const collector = await Collector.start();
   onTestFinished(() => collector.stop());
   const member = spawn(process.execPath, [launcher, 'dev', '--port', '0', '--otlp', collector.url, '--output', 'json']);
-  onTestFinished(async () => void (member.kill() && (await once(member, 'exit'))));
+  onTestFinished(async () => {
+    if (member.kill()) await once(member, 'exit');
+  });
   const { server } = JSON.parse(String(await once(member.stdout, 'data'))) as { server: string };
   const env = { ...process.env, ROLLCALL_SERVER: server, OTEL_EXPORTER_OTLP_ENDPOINT: collector.url };
   const args = ['--import', 'tsx', 'examples/tracing/main.ts'];

@@ -86,7 +86,7 @@ it('gRPC opens many streams, through Envoy and without a proxy', async () => {
     const client = new Client(target, credentials.createInsecure(), options);
     onTestFinished(() => client.close());
     await new Promise((resolve) => client.waitForReady(Date.now() + stepMs, resolve));
-    for (open = 0; open < streams; ) {
+    for (open = 0; open < streams;) {
       const expected = open + 100;
       for (let i = 0; i < 100; i++) client.makeBidiStreamRequest('/a.B/C', same, same).on('error', () => undefined);
       await expect.poll(() => open, { message: target }).toBe(expected);

@@ -56,7 +56,7 @@ async function xds(): Promise<Outcome> {
   const resourceNames = range(names, (i) => `t${i}.web.service.consul`);
   const received = new Set<string>();
   try {
-    for (let responseNonce = ''; received.size < names; ) {
+    for (let responseNonce = ''; received.size < names;) {
       client.send('ClusterLoadAssignment', { resourceNames, responseNonce });
       const response = await Promise.race([client.next(), client.ended]);
       if (response instanceof Error) return overloaded(response);

@@ -42,7 +42,9 @@ function instances(perBatch: number, instanceOf: () => rollcall.v1.InstanceSpec.
         const items = Array.from({ length: perBatch }, () => ({ instance: instanceOf() }));
         await call('Registry/BatchRegister', BatchRegisterRequest.encode({ items, leaseId: leaseIds.at(-1) ?? 0 }));
       },
-      removeAll: async () => void (await Promise.all(leaseIds.splice(0).map(revoke))),
+      removeAll: async () => {
+        await Promise.all(leaseIds.splice(0).map(revoke));
+      },
     };
   };
 }
@@ -69,7 +71,8 @@ function keys(perBatch: number, nameOf: () => string, valueBytes: number): LoadO
 export async function untilKnown(write: () => Promise<unknown>): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return void (await write());
+      await write();
+      return;
     } catch (error) {
       if (String(error).includes('memory') || attempt === 50) throw error;
     }

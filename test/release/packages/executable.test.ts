@@ -33,7 +33,10 @@ function start(args: readonly string[], more: NodeJS.ProcessEnv = {}) {
   killOnExit(child);
   const running = { output: '', child, ended: once(child, 'exit') };
   child.stdout.on('data', (part: Buffer) => (running.output += String(part)));
-  onTestFinished(async () => void (child.kill(), await running.ended));
+  onTestFinished(async () => {
+    child.kill();
+    await running.ended;
+  });
   return running;
 }
 

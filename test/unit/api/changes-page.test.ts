@@ -29,7 +29,7 @@ function registerTogether(driver: RegistryDriver, name: string, count: number, b
 /** All pages, for a client that hands `next_before_revision` back. */
 async function pagesOf({ state }: { readonly state: Registry }, id = ''): Promise<string[][]> {
   const pages: string[][] = [];
-  for (let beforeRevision = 0; ; ) {
+  for (let beforeRevision = 0; ;) {
     const page = readChanges(state, { ...query, id, beforeRevision }, () => true);
     const response = await responseOf('ListChanges', {
       registry: { listChanges: async () => ({ header, compactedRevision: 0, oldestTimeMs: 0, ...page }) },

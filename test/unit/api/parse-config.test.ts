@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   parseConfigHistory,
@@ -42,7 +42,7 @@ const parsers: readonly (readonly [parse: (bytes: Uint8Array) => unknown, valid:
 describe('requests about configuration', () => {
   it.each(parsers.map(([parse, valid]) => [parse.name, parse, valid.finish()] as const))(
     '%s accepts valid input, and rejects anything else with a typed error',
-    (_name, parse, valid) => {
+    async (_name, parse, valid) => {
       expect(fieldOf(() => parse(valid))).toBe('');
       const changed = fc
         .array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { minLength: 1, maxLength: 4 })
@@ -56,7 +56,7 @@ describe('requests about configuration', () => {
         fc.uint8Array({ maxLength: 60 }),
         fc.nat(valid.length).map((end) => valid.subarray(0, end)),
       );
-      fc.assert(
+      await fc.assert(
         fc.property(anything, (bytes) => {
           try {
             parse(bytes);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { detailedDigests } from '../../../src/client/tracing/call-digests.ts';
@@ -97,7 +97,7 @@ it('adds up calls exactly, however they are split over reports, steps and member
   });
   const reports = fc.array(fc.tuple(fc.boolean(), fc.array(call, { minLength: 1 })), { minLength: 1, maxLength: 8 });
   await fc.assert(
-    fc.asyncProperty(reports, async (sent) => {
+    fc.property(reports, async (sent) => {
       const { a, all, b, clock, pay } = twoMembers();
       for (const [isLocal, calls] of sent) {
         clock.advance(5_000);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { ServiceSets, type SetQuery } from '../../../src/registry/routing/service-sets.ts';
@@ -26,13 +26,13 @@ function read(sets: ServiceSets, { state }: RegistryDriver, wanted: SetQuery) {
 }
 
 describe('ServiceSets', () => {
-  it('matches a fresh read after random changes', () => {
+  it('matches a fresh read after random changes', async () => {
     const change = fc.record({
       service: fc.constantFrom('web', 'web2', 'db'),
       id: fc.constantFrom('a', 'b', 'c', 'd'),
       kind: fc.constantFrom('register', 'register', 'deregister', 'read', 'replace'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
         const driver = new Driver(5);
         const sets = new ServiceSets();

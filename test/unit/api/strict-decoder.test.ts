@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   parseDiscover,
@@ -144,7 +144,7 @@ describe('strict decoding', () => {
     expect(rejectionOf(() => checkSpec(million))).toMatch(/^instance.endpoints: has more than 16 elements/);
   });
 
-  it('decodes any valid spec that protobufjs writes', () => {
+  it('decodes any valid spec that protobufjs writes', async () => {
     const word = fc.stringMatching(/^[a-z0-9.-]{1,20}$/);
     const specs = fc.record({
       namespace: fc.oneof(fc.constant(''), word),
@@ -155,7 +155,7 @@ describe('strict decoding', () => {
       tags: fc.uniqueArray(fc.string({ minLength: 1, maxLength: 20, unit: 'grapheme' }), { maxLength: 8 }),
       metadata: fc.dictionary(fc.string({ minLength: 1, maxLength: 20 }), fc.string({ maxLength: 40 }), { maxKeys: 8 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(specs, (spec) => {
         const bytes = specBytes(spec);
         const { name } = checkSpec(bytes);

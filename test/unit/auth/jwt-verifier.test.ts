@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type CryptoKey, exportSPKI, importJWK, SignJWT, UnsecuredJWT } from 'jose';
 import { describe, expect, it, vi } from 'vitest';
 import { jwtAlgorithms, jwtLimits, JwtVerifier } from '../../../src/registry/auth/jwt-verifier.ts';
@@ -115,7 +115,7 @@ describe('a token is rejected', () => {
       fc.constantFrom('a', 'B', '3', '-', '_', '.', '=', '+', ' ', '\0', '\u00e9'),
     );
     await fc.assert(
-      fc.asyncProperty(change, async ([at, character]) => {
+      fc.property(change, async ([at, character]) => {
         const changed = token.slice(0, at) + character + token.slice(at + 1);
         const result = await verifier.verify(changed).catch((error: unknown) => error);
         if (result instanceof RollcallError) expect(result.reason).toBe('UNAUTHENTICATED');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { timerMsMax } from '../../../src/base/clock.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
@@ -95,8 +95,8 @@ describe('ManualClock', () => {
     expect(fired).toEqual(['turn@0']);
   });
 
-  it('fires in the order of due times whatever the order of setting', () => {
-    fc.assert(
+  it('fires in the order of due times whatever the order of setting', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 50 })), fc.integer({ min: 1, max: 60 }), (delays, stepMs) => {
         const clock = new ManualClock();
         const fired: number[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom, shuffled, uniformBelow, uniformBytes } from '../../../src/base/random.ts';
@@ -10,9 +10,9 @@ describe.each([
   ['SeededRandom', () => new SeededRandom(7)],
   ['SystemRandom', () => new SystemRandom()],
 ])('%s', (_name, create) => {
-  it('draws integers in [0, limit)', () => {
+  it('draws integers in [0, limit)', async () => {
     const random = create();
-    fc.assert(
+    await fc.assert(
       fc.property(limits, (limit) => {
         const drawn = random.below('draw', limit);
         expect(Number.isSafeInteger(drawn)).toBe(true);

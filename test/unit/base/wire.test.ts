@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
@@ -19,8 +19,8 @@ const safe = fc.oneof(
 );
 
 describe('WireWriter', () => {
-  it('round-trips varints of every length', () => {
-    fc.assert(
+  it('round-trips varints of every length', async () => {
+    await fc.assert(
       fc.property(safe, (value) => {
         const bytes = new WireWriter().varint(value).finish();
         expect(bytes.length).toBe(varintLength(value));
@@ -33,8 +33,8 @@ describe('WireWriter', () => {
     }
   });
 
-  it('round-trips any 64-bit number', () => {
-    fc.assert(
+  it('round-trips any 64-bit number', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.bigInt(0n, 2n ** 64n - 1n), safe.map(BigInt)), (wide) => {
         const value = wide > BigInt(Number.MAX_SAFE_INTEGER) ? wide : Number(wide);
         const reader = new WireReader(new WireWriter().uint64(1, value).uintPresent(2, 7).finish());
@@ -138,8 +138,8 @@ describe('WireWriter', () => {
     expect(messages.map(String)).toEqual(['first', 'other']);
   });
 
-  it('keeps text exact and rejects lone surrogates', () => {
-    fc.assert(
+  it('keeps text exact and rejects lone surrogates', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(new WireReader(new WireWriter().sizedString(text).finish()).sizedString()).toBe(text);
       }),
@@ -236,7 +236,7 @@ describe('WireReader', () => {
     expect(error(() => inner.byte()).message).toContain('too early');
   });
 
-  it('returns a value or throws WireError for any truncated or random input', () => {
+  it('returns a value or throws WireError for any truncated or random input', async () => {
     const walk = (bytes: Uint8Array): void => {
       const reader = new WireReader(bytes);
       while (reader.next()) {
@@ -245,7 +245,7 @@ describe('WireReader', () => {
         else reader.skip();
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           walk(bytes);

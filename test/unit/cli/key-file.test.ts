@@ -1,5 +1,5 @@
 import { parseEnv } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FileError, textOf } from '../../../src/base/text/file-text.ts';
 import { envValue } from '../../../src/cli/config/env-text.ts';
@@ -228,7 +228,7 @@ describe('an export', () => {
     return { key, text: content.toString(), value: content, secret, flags, deleted: false, ...facts };
   };
 
-  it.each(['yaml', 'json'] as const)('in %s round-trips keys, values, secrets and flags', (format) => {
+  it.each(['yaml', 'json'] as const)('in %s round-trips keys, values, secrets and flags', async (format) => {
     const key = fc.string({
       unit: fc.integer({ min: 33, max: 126 }).map((code) => String.fromCharCode(code)),
       minLength: 1,
@@ -237,7 +237,7 @@ describe('an export', () => {
       minLength: 1,
       selector: ([name]) => name,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(entries, (given) => {
         const all = given.map(([name, text, secret, flags, bytes]) =>
           entryOf(`p/${name}`, text, secret, secret ? flags : 0, bytes ?? undefined),
@@ -261,9 +261,9 @@ describe('an export', () => {
     expect(exportText(all, 'yaml', '')).toBe('"no": "no"\n"On": "On"\n"y": "y"\nnowhere: nowhere\n');
   });
 
-  it("in .env round-trips, also through Node's parser", () => {
+  it("in .env round-trips, also through Node's parser", async () => {
     const isThere = (text: string): boolean => !text.includes('\0') && envValue(text) !== undefined;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(value.filter(isThere), { minLength: 1 }), (values) => {
         const all = values.map((text, i) => entryOf(`web/K${i}`, text));
         const text = exportText(all, 'env', 'web/');

@@ -83,7 +83,9 @@ class Site {
       members: {
         survey: async () => this.#survey(),
         membership: async () => this.#membership(),
-        setRoles: async () => void this.roleUpdates++,
+        setRoles: async () => {
+          this.roleUpdates++;
+        },
       },
     });
     const state = { outcome: '' };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { applyBatch, BatchQueue } from '../../../src/client/watch/batch-queue.ts';
 import type { Instance, WatchBatch, WatchEvent } from '../../../src/client/types.ts';
@@ -73,9 +73,9 @@ describe('the queue of a watch', () => {
     expect(queue.shift()).toMatchObject({ from: 5, to: 8 });
   });
 
-  it('brings readers of any speed to the same set through contiguous batches', () => {
+  it('brings readers of any speed to the same set through contiguous batches', async () => {
     const step = fc.record({ id: fc.nat(5), remove: fc.boolean(), reads: fc.nat(2), progress: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 8 }), (history, eventsMax) => {
         const queue = new BatchQueue(0, eventsMax);
         const truth = new Map<string, Instance>();

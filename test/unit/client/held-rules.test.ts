@@ -6,7 +6,7 @@ import { ClientDefaults } from '../../../src/client/client-defaults.ts';
 import type { RoutingAnswer } from '../../../src/client/follow/routing-answer.ts';
 import { type FeedParts, RoutingFeed } from '../../../src/client/follow/routing-feed.ts';
 import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
-import { type ResolverParts, ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
+import { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
 import { type CallerMode, callerModeOf, type CallerRule } from '../../../src/domain/security/caller-rule.ts';
 import { readText } from '../../kit/project/project.ts';
 import { VirtualNetwork } from '../../kit/support/client/virtual-network.ts';
@@ -104,7 +104,7 @@ it('keeps the held revision with a stronger rule from a member that is behind', 
 it('changes only the rule in the cache file while it keeps targets', () => {
   let feed: RoutingFeed | undefined;
   const follows = { add: (added: RoutingFeed) => (feed = added) };
-  void new ServiceResolver('web', {}, { ...parts, follows, random: new SeededRandom(1) } as unknown as ResolverParts);
+  Reflect.construct(ServiceResolver, ['web', {}, { ...parts, follows, random: new SeededRandom(1) }]);
   const endpoint = { id: 'a', address: 'a', port: 80, protocol: 'http', name: '', weight: 1, zone: '', version: '' };
   feed?.answered({ ...answerOf('old', 100), targets: [{ priority: 0, share: 1, group: 0, ...endpoint }] }, 0);
   feed?.answered(answerOf('new', 1), 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../src/client/session/session-operations.ts';
 import { encodedWrite, operationOf } from '../../../src/client/session/session-operations.ts';
@@ -54,13 +54,13 @@ describe('the queue of a session', () => {
     }
   });
 
-  it('returns each operation once, in order per instance, and one per instance per write', () => {
+  it('returns each operation once, in order per instance, and one per instance per write', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('push' as const), key: fc.nat(4) }),
       fc.record({ kind: fc.constant('take' as const), again: fc.boolean() }),
       fc.record({ kind: fc.constant('remove' as const), nth: fc.nat(20) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const queue = new SessionQueue({ ...limits, operationsMax: 1_000, bytesMax: 1_000_000 });
         const expected = new Map<string, Operation[]>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { filterOf } from '../../../src/frontends/consul/filter.ts';
 import { InvalidFilter } from '../../../src/frontends/consul/filter-patterns.ts';
@@ -64,11 +64,11 @@ describe('?filter', () => {
     expect(() => filterOf('Service.ID matches "a{600}"', sample)(long)).toThrow('too large for a field this long');
   });
 
-  it('rejects any invalid expression without an internal error', () => {
+  it('rejects any invalid expression without an internal error', async () => {
     const words = ['Service.ID', 'Service.Meta.x', 'Checks', '"v1"', '`', '"', '==', '!=', 'in', 'not', 'is', 'empty'];
     const more = ['and', 'or', '(', ')', 'contains', 'matches', 'web', '[', '\\', '.', ' ', 'Node'];
     const texts = fc.array(fc.constantFrom(...words, ...more), { maxLength: 12 }).map((parts) => parts.join(' '));
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         try {
           expect(typeof filterOf(text, sample)(entry)).toBe('boolean');

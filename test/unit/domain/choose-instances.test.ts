@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { callableSet, type Choosable, isCallable } from '../../../src/domain/routing/callable-set.ts';
 import { chooseInstances } from '../../../src/domain/routing/choose-instances.ts';
@@ -52,8 +52,8 @@ describe('callableSet', () => {
     expect(callableSet([])).toMatchObject({ instances: [], degraded: false });
   });
 
-  it('is never empty while an instance is offered, and never includes one taken out of service', () => {
-    fc.assert(
+  it('is never empty while an instance is offered, and never includes one taken out of service', async () => {
+    await fc.assert(
       fc.property(instances, (all) => {
         const { instances: found, degraded } = callableSet(all);
         const offered = all.filter(({ status, drained }) => (status === 0 || status === 2) && !drained);
@@ -68,8 +68,8 @@ describe('callableSet', () => {
 });
 
 describe('chooseInstances', () => {
-  it('returns distinct instances of the best ranks, up to the requested count', () => {
-    fc.assert(
+  it('returns distinct instances of the best ranks, up to the requested count', async () => {
+    await fc.assert(
       fc.property(instances, fc.integer({ min: 1, max: 40 }), fc.string(), (all, countMax, seed) => {
         const set = callableSet(all);
         const found = chooseInstances(set, { zone: 'a', seed, countMax });
@@ -83,8 +83,8 @@ describe('chooseInstances', () => {
     );
   });
 
-  it('does not depend on the order in which it gets the instances', () => {
-    fc.assert(
+  it('does not depend on the order in which it gets the instances', async () => {
+    await fc.assert(
       fc.property(instances, fc.string(), (all, seed) => {
         expect(chosen([...all].reverse(), 5, seed)).toEqual(chosen(all, 5, seed));
       }),
@@ -92,8 +92,8 @@ describe('chooseInstances', () => {
     );
   });
 
-  it('replaces at most one instance if one comes or goes, and keeps the order of the others', () => {
-    fc.assert(
+  it('replaces at most one instance if one comes or goes, and keeps the order of the others', async () => {
+    await fc.assert(
       fc.property(instances, fc.integer({ min: 1, max: 10 }), fc.string(), (all, countMax, seed) => {
         const working = all.map((one) => ({ ...one, status: 2, failure: 0, drained: false }));
         const [first, ...others] = working;

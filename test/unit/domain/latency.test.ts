@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import {
@@ -24,15 +24,15 @@ it('has the buckets of the protocol', () => {
   expect([0, 118, 119, 200, 1_000, 1e6, 1e8, 1e12].map(bucketOf)).toEqual([0, 0, 1, 4, 13, 53, 79, 79]);
 });
 
-it('counts any number in one bucket', () => {
-  fc.assert(
+it('counts any number in one bucket', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.double()), (values) => timedCalls(histogram(values)) === values.length),
     runs,
   );
 });
 
-it('gives percentiles within 10 % of the true ones', () => {
-  fc.assert(
+it('gives percentiles within 10 % of the true ones', async () => {
+  await fc.assert(
     fc.property(
       fc.array(duration, { minLength: 1, maxLength: 300, size: 'max' }),
       fc.integer({ min: 1, max: 100 }),
@@ -49,8 +49,8 @@ it('has no percentile without calls', () => {
   for (const latency of [noLatency, { first: 3, counts: [0] }]) expect(percentileUs(latency, 50)).toBeUndefined();
 });
 
-it('merges parts in any order into the histogram of all calls', () => {
-  fc.assert(
+it('merges parts in any order into the histogram of all calls', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(duration)), (parts) => {
       const whole = histogram(parts.flat());
       expect(parts.map(histogram).reduce(mergeLatency, noLatency)).toEqual(whole);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { callableSet, type Choosable } from '../../../src/domain/routing/callable-set.ts';
 import { routingAnswer, type RoutingOptions } from '../../../src/domain/routing/routing.ts';
@@ -60,8 +60,8 @@ describe('zones of 1, 5 and 5', () => {
   });
 });
 
-it('balanced gives no instance over 1.2 times the mean for its weight', () => {
-  fc.assert(
+it('balanced gives no instance over 1.2 times the mean for its weight', async () => {
+  await fc.assert(
     fc.property(fleets.map(warm), (all) => {
       const whole = all.reduce((sum, { weight }) => sum + weight, 0);
       for (const [i, load] of loads(all, 'balanced').entries())
@@ -72,8 +72,8 @@ it('balanced gives no instance over 1.2 times the mean for its weight', () => {
 });
 
 describe('a warm-up', () => {
-  it('never raises an instance above twice its normal share, and loses no calls', () => {
-    fc.assert(
+  it('never raises an instance above twice its normal share, and loses no calls', async () => {
+    await fc.assert(
       fc.property(fleets, fc.constantFrom(...zoneModes), (all, zones) => {
         const [normal, actual] = [loads(warm(all), zones), loads(all, zones)];
         expect(actual.reduce((sum, each) => sum + each)).toBeCloseTo(1);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
@@ -120,9 +120,9 @@ const filter: fc.Arbitrary<InstanceFilter> = fc
   .map(([one, except]) => ({ ...one, except: except.filter((exception) => compileFilter(exception) !== matchAll) }));
 
 describe('a filter', () => {
-  it('agrees with a reference implementation', () => {
+  it('agrees with a reference implementation', async () => {
     let matched = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(filter, spec, (one, instance) => {
         const expected = simplyMatches(one, instance);
         if (expected) matched++;
@@ -249,7 +249,7 @@ describe('the key of a filter', () => {
     );
   });
 
-  it('is equal for equivalent filters', () => {
+  it('is equal for equivalent filters', async () => {
     const shuffled = filter.chain((one) =>
       fc
         .tuple(
@@ -264,7 +264,7 @@ describe('the key of a filter', () => {
           { ...one, tags, metadata, zones, regions, statuses },
         ]),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, ([a, b]) => {
         expect(compileFilter(a ?? anyInstance).key).toBe(compileFilter(b ?? anyInstance).key);
       }),
@@ -278,8 +278,8 @@ describe('the key of a filter', () => {
     );
   });
 
-  it('differs for filters that may match differently', () => {
-    fc.assert(
+  it('differs for filters that may match differently', async () => {
+    await fc.assert(
       fc.property(filter, filter, fc.array(spec, { minLength: 5, maxLength: 5 }), (a, b, specs) => {
         const [one, other] = [compileFilter(a), compileFilter(b)];
         if (one.key !== other.key) return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseVersion } from '../../../src/core/filter/version.ts';
 import type { VersionRange } from '../../../src/core/filter/version-range.ts';
@@ -161,9 +161,9 @@ const alternative: fc.Arbitrary<SimpleAlternative> = fc.oneof(
 );
 
 describe('against a reference implementation', () => {
-  it('every version is in the same ranges', () => {
+  it('every version is in the same ranges', async () => {
     const ranges = fc.array(alternative, { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         ranges,
         fc.array(version, { minLength: 8, maxLength: 8 }),
@@ -183,9 +183,9 @@ describe('against a reference implementation', () => {
     );
   });
 
-  it('returns a range or an error for any text', () => {
+  it('returns a range or an error for any text', async () => {
     const text = fc.array(fc.constantFrom(...Array.from('0123456789.-+xX*^~<>=| ab\té')), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, (units) => {
         const outcome = parseVersionRange(units.join(''));
         if (outcome.kind === 'problem') expect(outcome.problem).not.toBe('');

@@ -29,7 +29,7 @@ describe('cluster-configs/gateway.yaml', () => {
     const wrong = lines.filter(([, shown = '', name, value = '']) => {
       return name !== 'anonymous' && JSON.stringify(parse(shown)) !== JSON.stringify(parse(value));
     });
-    expect(lines).toHaveLength(32);
+    expect(lines).toHaveLength(33);
     expect(wrong.map(([line]) => line)).toEqual([]);
   });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Departure, Loss, Recorded, Return } from '../../../src/registry/problems/instance-events.ts';
 import { unreplaced } from '../../../src/registry/problems/replacements.ts';
@@ -6,13 +6,13 @@ import { unreplaced } from '../../../src/registry/problems/replacements.ts';
 const startMs = 1e9;
 const fates = ['lost', 'returns', 'replaced', 'replaced ahead', 'restarted', 'restarted ahead'] as const;
 
-it('lists as many losses as the service lacks, however faults and planned work mix', () => {
+it('lists as many losses as the service lacks, however faults and planned work mix', async () => {
   const event = fc.record({
     fate: fc.constantFrom(...fates),
     atS: fc.nat(600),
     delayS: fc.integer({ min: 1, max: 25 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 12 }), (events) => {
       const [losses, departures, returns, startsMs]: [Recorded<Loss>[], Departure[], Return[], number[]] = [
         [],

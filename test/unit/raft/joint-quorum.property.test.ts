@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { JointQuorum } from '../../../src/core/raft/joint-quorum.ts';
@@ -25,8 +25,8 @@ function decidingSets([voters, outgoing]: readonly [readonly string[], readonly 
 }
 
 describe('JointQuorum', () => {
-  it('agrees on the highest index that some joint quorum has reached', { timeout }, () => {
-    fc.assert(
+  it('agrees on the highest index that some joint quorum has reached', { timeout }, async () => {
+    await fc.assert(
       fc.property(halves, numbers, (both, reached) => {
         const of = (id: string): number => reached[names.indexOf(id)] ?? 0;
         const dumb = Math.max(...decidingSets(both).map((set) => Math.min(...set.map(of))));
@@ -36,9 +36,9 @@ describe('JointQuorum', () => {
     );
   });
 
-  it('is won when a joint quorum has granted, and lost when none can', { timeout }, () => {
+  it('is won when a joint quorum has granted, and lost when none can', { timeout }, async () => {
     const seen = new Set<VoteResult>();
-    fc.assert(
+    await fc.assert(
       fc.property(halves, numbers, (both, reached) => {
         const responses = [true, true, true, false, false, undefined];
         const of = (id: string): boolean | undefined => responses[reached[names.indexOf(id)] ?? 0];
@@ -54,8 +54,8 @@ describe('JointQuorum', () => {
     expect(seen.size).toBe(3);
   });
 
-  it('lists each voter of both halves once, in sorted order', { timeout }, () => {
-    fc.assert(
+  it('lists each voter of both halves once, in sorted order', { timeout }, async () => {
+    await fc.assert(
       fc.property(halves, ([voters, outgoing]) => {
         const quorum = new JointQuorum(voters, outgoing);
         expect(quorum.voters).toEqual(names.filter((id) => voters.includes(id) || outgoing.includes(id)));
@@ -72,8 +72,8 @@ describe('JointQuorum', () => {
     expect(() => quorum.result(() => true)).toThrow(InvariantError);
   });
 
-  it('guarantees that quorums of consecutive memberships intersect', { timeout }, () => {
-    fc.assert(
+  it('guarantees that quorums of consecutive memberships intersect', { timeout }, async () => {
+    await fc.assert(
       fc.property(halves, ([voters, outgoing]) => {
         if (outgoing.length === 0) return;
         const joint = decidingSets([voters, outgoing]);

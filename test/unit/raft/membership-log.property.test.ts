@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import type { Membership } from '../../../src/core/raft/membership.ts';
@@ -26,8 +26,8 @@ const act: fc.Arbitrary<Act> = fc.oneof(
 );
 
 describe('MembershipLog', () => {
-  it('matches a reference model that scans the entries backwards', () => {
-    fc.assert(
+  it('matches a reference model that scans the entries backwards', async () => {
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 40 }), (acts) => {
         const log = new MembershipLog(0, membershipOf(['z']), []);
         // Index 0 is the base; '' marks an entry without a membership.

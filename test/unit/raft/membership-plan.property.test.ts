@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checkMembership, isVoter, keepsQuorum, leaveJoint, membersOf } from '../../../src/core/raft/membership.ts';
 import type { Membership } from '../../../src/core/raft/membership.ts';
@@ -79,9 +79,9 @@ const textOf = (standing: Standing): string =>
 const votersIn = (standing: Standing): string => textOf(new Map([...standing].filter(([, word]) => word === 'voter')));
 
 describe('planMembershipChange', () => {
-  it('matches a reference model that applies the changes one by one', { timeout }, () => {
+  it('matches a reference model that applies the changes one by one', { timeout }, async () => {
     const seen = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(calls, (wanted) => {
         let current = membershipOf(['a', 'b', 'c']);
         for (const [changes, force] of wanted) {
@@ -120,9 +120,9 @@ describe('planMembershipChange', () => {
 });
 
 describe('keepsQuorum', () => {
-  it('holds when the live ones contain a majority of each half', { timeout }, () => {
+  it('holds when the live ones contain a majority of each half', { timeout }, async () => {
     const subset = fc.subarray(names);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.subarray(names, { minLength: 1 }), subset, subset, (voters, outgoing, live) => {
         const membership = membershipOf(voters, { outgoing: outgoing.map(recordOf) });
         const count = (half: readonly string[]): number => half.filter((id) => live.includes(id)).length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { isWellFormed, peerNumberMax } from '../../../src/core/raft/message-check.ts';
@@ -130,7 +130,7 @@ describe('a core', () => {
     expect(core.status()).toMatchObject({ commit: 0, dropped: { malformed: 2 } });
   });
 
-  it('survives any message that does not contradict its log, in any role', () => {
+  it('survives any message that does not contradict its log, in any role', async () => {
     const field = fc.oneof(fc.nat(6), fc.nat(6), fc.boolean(), fc.constantFrom<unknown>(...nonsense));
     const message = fc
       .tuple(fc.constantFrom(...good), fc.array(fc.tuple(fc.nat(40), field), { maxLength: 3 }), fc.nat(3))
@@ -142,7 +142,7 @@ describe('a core', () => {
         }, terms) as Message;
       });
     const act = fc.oneof({ weight: 4, arbitrary: message }, { weight: 1, arbitrary: fc.constant('tick' as const) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 60 }), (acts) => {
         const core = coreWith([1, 1]);
         for (const step of acts) {

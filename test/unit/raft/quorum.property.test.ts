@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { Quorum } from '../../../src/core/raft/quorum.ts';
@@ -26,8 +26,8 @@ const reachedByVoters = fc
   );
 
 describe('Quorum', () => {
-  it('agrees on the greatest number that every voter of some majority has reached', () => {
-    fc.assert(
+  it('agrees on the greatest number that every voter of some majority has reached', async () => {
+    await fc.assert(
       fc.property(reachedByVoters, ([voters, numbers]) => {
         const reached = new Map(voters.map((voter, at) => [voter, numbers[at] ?? 0]));
         const dumb = Math.max(
@@ -39,8 +39,8 @@ describe('Quorum', () => {
     );
   });
 
-  it('is won when some majority granted, lost when none can any more', () => {
-    fc.assert(
+  it('is won when some majority granted, lost when none can any more', async () => {
+    await fc.assert(
       fc.property(reachedByVoters, ([voters, numbers]) => {
         const responses = [true, false, undefined];
         const votes = new Map(voters.map((voter, at) => [voter, responses[(numbers[at] ?? 0) % 3]]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
@@ -168,8 +168,8 @@ function compare(log: RaftLog, model: Model): void {
 }
 
 describe('RaftLog', () => {
-  it('matches an array that is never compacted', () => {
-    fc.assert(
+  it('matches an array that is never compacted', async () => {
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 40 }), (actions) => {
         const log = new RaftLog(emptyBase, [], 0, 0);
         const model = new Model();

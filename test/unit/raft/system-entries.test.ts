@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { causeTextBytesMax, noMembership } from '../../../src/core/raft/membership.ts';
@@ -92,9 +92,9 @@ describe('a membership entry', () => {
     expect(() => decodeMembership(bytes.with(4, 0x63))).toThrow(/order/);
   });
 
-  it('never throws anything but InvariantError', () => {
+  it('never throws anything but InvariantError', async () => {
     const bytes = encodeMembership(full);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(bytes.length - 1), fc.nat(255), (at, value) => {
         try {
           decodeMembership(bytes.with(at, value));

@@ -84,7 +84,9 @@ describe('Forwarder', () => {
     const forwarder = new Forwarder({
       forward: wire.forward,
       requestTimeoutTicks: 10,
-      onRequest: (_from, request) => void (request.kind === 'hash-query' && asked.push(request.index)),
+      onRequest: (_from, request) => {
+        if (request.kind === 'hash-query') asked.push(request.index);
+      },
       onMalformed: () => undefined,
     });
     const ask = (from: string, boot: number, id: number, index: number): void =>

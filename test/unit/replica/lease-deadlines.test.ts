@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { LeaseDeadlines } from '../../../src/core/replica/leases/lease-deadlines.ts';
 
@@ -92,14 +92,14 @@ describe('LeaseDeadlines', () => {
     }
   });
 
-  it('matches a reference map under random operations', () => {
+  it('matches a reference map under random operations', async () => {
     const step = fc.record({
       what: fc.constantFrom('begin', 'touch', 'end', 'tick', 'tick', 'tick'),
       leaseId: fc.integer({ min: 1, max: 8 }),
       ttlMs: fc.integer({ min: 1_000, max: 400_000 }),
       ticks: fc.integer({ min: 1, max: 5_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const deadlines = new LeaseDeadlines(tickMs, 0);
         const plain = new Map<number, { deadline: number; ttlMs: number }>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { formerRoute, percentOf, stepRoute } from '../../../src/domain/routing/guarded-route.ts';
 import { cases } from '../../kit/project/effort.ts';
@@ -21,9 +21,9 @@ it.each([
   expect(stepRoute(formerRoute({ shares: route(present) }, 'new'), 'new', percent)).toEqual(route(expected));
 });
 
-it('keeps the zeros and a rest of 0, and a rollback restores the former route exactly', () => {
+it('keeps the zeros and a rest of 0, and a rollback restores the former route exactly', async () => {
   const percents = fc.array(fc.integer({ min: 0, max: 60 }), { maxLength: 7 });
-  fc.assert(
+  await fc.assert(
     fc.property(percents, fc.integer({ min: 1, max: 90 }), (wanted, percent) => {
       let left = 100;
       const shares = wanted.map((each, i) => ({ version: `v${i}`, percent: left - (left -= Math.min(left, each)) }));

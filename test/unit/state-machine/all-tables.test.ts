@@ -1,7 +1,7 @@
 // Random commands of every kind, under limits small enough to be reached. No entry may crash a member, and a member
 // loaded from disk must behave like one that kept running.
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
@@ -143,9 +143,9 @@ function expectIdentical(
 }
 
 describe('a state with all tables', () => {
-  it('applies every entry under small limits, and is identical after a load', () => {
+  it('applies every entry under small limits, and is identical after a load', async () => {
     const seen = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), entriesOf(anyStep), (seed, list) => {
         expectIdentical(newDriver(seed), list, (results) => {
           for (const result of results) seen.add('problem' in result ? result.problem : result.kind);
@@ -158,9 +158,9 @@ describe('a state with all tables', () => {
     );
   });
 
-  it('is identical after a load while whole hosts are drained', () => {
+  it('is identical after a load while whole hosts are drained', async () => {
     let marked = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), entriesOf(fc.oneof(anyStep, steps, hostDrainSteps), 40), (seed, list) => {
         const driver = newDriver(seed);
         expectIdentical(driver, list, () => {
@@ -173,9 +173,9 @@ describe('a state with all tables', () => {
     expect(marked).toBeGreaterThan(0);
   });
 
-  it('is identical after a load while histories are trimmed', () => {
+  it('is identical after a load while histories are trimmed', async () => {
     let trimmed = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), entriesOf(fc.oneof(anyStep, historySteps), 60), (seed, list) => {
         const driver = newDriver(seed);
         const limit = (): number => retainedBytesMax(driver.state.table('retention'));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import {
@@ -65,8 +65,8 @@ function canonicalOrHalt<T>(
 }
 
 describe('command codec', () => {
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(fc.array(commands, { maxLength: 5 }), numbers, numbers, (list, wallMs, elapsedMs) => {
         const bytes = encodeBatch({ wallMs, elapsedMs, commands: list.map(encodeCommand) });
         const batch = decodeBatch(bytes);
@@ -100,8 +100,8 @@ describe('command codec', () => {
     expect(identity(command({ kind: 'grant-lease', ttlMs: 10_001 }))).not.toBe(identity(grant()));
   });
 
-  it('halts on truncation, trailing bytes and non-canonical encodings', () => {
-    fc.assert(
+  it('halts on truncation, trailing bytes and non-canonical encodings', async () => {
+    await fc.assert(
       fc.property(fc.array(commands, { minLength: 1, maxLength: 3 }), (list) => {
         const bytes = encodeBatch({ wallMs: 1, elapsedMs: 2, commands: list.map(encodeCommand) });
         for (let length = 0; length < bytes.length; length += 1) {
@@ -207,8 +207,8 @@ describe('result codec', () => {
     expect(() => encodeResult(written(1, 4))).toThrow(InvariantError);
   });
 
-  it('round-trips, and halts on truncation and non-canonical encodings', () => {
-    fc.assert(
+  it('round-trips, and halts on truncation and non-canonical encodings', async () => {
+    await fc.assert(
       fc.property(results, (result) => {
         const bytes = encodeResult(result);
         expect(decodeResult(bytes)).toEqual(result);

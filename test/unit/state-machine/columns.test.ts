@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { ArenaTable } from '../../../src/core/state-machine/collections/arena-table.ts';
@@ -12,9 +12,9 @@ import { SortedBlocks } from '../../../src/core/state-machine/collections/sorted
 const to = (sought: number) => (item: number) => item - sought;
 
 describe('SortedBlocks', () => {
-  it('is a sorted set with a caller-defined order', () => {
+  it('is a sorted set with a caller-defined order', async () => {
     const operations = fc.array(fc.tuple(fc.boolean(), fc.nat(60)), { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(operations, fc.nat(60), (list, start) => {
         const real = new SortedBlocks((length) => new Uint32Array(length));
         const plain = new Set<number>();
@@ -142,8 +142,8 @@ describe('SlotCache', () => {
     expect(cache.find(2, () => false)).toBe(-1);
   });
 
-  it('hashes text and its bytes alike', () => {
-    fc.assert(
+  it('hashes text and its bytes alike', async () => {
+    await fc.assert(
       fc.property(fc.stringMatching(/^[!-~]{1,60}$/), (text) => {
         expect(bytesHash(Buffer.from(`x${text}`), 1, text.length)).toBe(textHash(text));
       }),

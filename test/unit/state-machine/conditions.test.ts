@@ -40,7 +40,7 @@ function started(...ids: readonly string[]): Driver {
 }
 
 function markAll(driver: Driver): void {
-  for (let afterId: string | undefined = ''; afterId !== undefined; ) {
+  for (let afterId: string | undefined = ''; afterId !== undefined;) {
     const { result } = driver.apply({ ...mark, afterId });
     afterId = result.kind === 'drain-marked' && result.lastId !== '' ? result.lastId : undefined;
   }

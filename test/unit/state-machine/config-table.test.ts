@@ -1,5 +1,5 @@
 // The keys against a model that keeps every version for ever, and shows the last ones.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import {
@@ -135,8 +135,8 @@ function expectAll(state: RegistryState, model: Model): void {
 }
 
 describe('keys', () => {
-  it('match the versions of a reference model, also after a restart', () => {
-    fc.assert(
+  it('match the versions of a reference model, also after a restart', async () => {
+    await fc.assert(
       fc.property(changes, (steps) => {
         const driver = new Driver();
         driver.raiseLevel(7);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
 import { DirtySet } from '../../../src/core/state-machine/persistence/dirty-set.ts';
@@ -26,9 +26,9 @@ import { names } from './arbitraries.ts';
 const filledWith = (length: number, value: number): Uint8Array => new Uint8Array(length).fill(value);
 
 describe('SortedStrings', () => {
-  it('is a sorted set', () => {
+  it('is a sorted set', async () => {
     const operations = fc.array(fc.tuple(fc.boolean(), fc.stringMatching(/^[ab-]{1,4}$/)), { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(operations, fc.stringMatching(/^[ab-]{0,4}$/), fc.boolean(), (list, start, included) => {
         const real = new SortedStrings();
         const plain = new Set<string>();
@@ -78,9 +78,9 @@ describe('SortedStrings', () => {
 });
 
 describe('RecordQueue', () => {
-  it('is a queue whose returned records never change', () => {
+  it('is a queue whose returned records never change', async () => {
     const operations = fc.array(fc.oneof(fc.constant(-1), fc.nat(2_000), fc.constant(300_000)), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(operations, fc.nat(1_000), (list, first) => {
         const queue = new RecordQueue(first);
         const plain: Uint8Array[] = [];
@@ -146,9 +146,9 @@ describe('RecordQueue', () => {
 });
 
 describe('ServiceArena', () => {
-  it('is a map of ids to immutable views, with memory proportional to live data', () => {
+  it('is a map of ids to immutable views, with memory proportional to live data', async () => {
     const operation = fc.tuple(fc.constantFrom('put', 'put', 'put', 'delete'), fc.nat(30), fc.nat(600));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { minLength: 100, maxLength: 800 }), (list) => {
         const arena = new ServiceArena('default', 'web', 0);
         const plain = new Map<string, Uint8Array>();
@@ -217,8 +217,8 @@ describe('StateHash', () => {
     maxLength: 20,
   });
 
-  it('is the sum of SHA-256 prefixes mod 2^128, in any order of additions and removals', () => {
-    fc.assert(
+  it('is the sum of SHA-256 prefixes mod 2^128, in any order of additions and removals', async () => {
+    await fc.assert(
       fc.property(records, records, (kept, gone) => {
         const hash = new StateHash();
         for (const [key, value] of gone) hash.add(key, value);
@@ -271,8 +271,8 @@ describe('DirtySet', () => {
 });
 
 describe('keys', () => {
-  it('round-trip and preserve sort order', () => {
-    fc.assert(
+  it('round-trip and preserve sort order', async () => {
+    await fc.assert(
       fc.property(names, fc.maxSafeNat(), fc.maxSafeNat(), (name, a, b) => {
         const { namespace, service, id } = name;
         expect(parseKey(instanceKey(namespace, service, id))).toEqual({ kind: 'instance', name });
@@ -362,10 +362,10 @@ describe('view codec', () => {
     for (const other of others) expect(() => checkedMetaOf(other)).toThrow(InvariantError);
   });
 
-  it('accepts a mutated view only if it is canonical', () => {
+  it('accepts a mutated view only if it is canonical', async () => {
     const original = viewWith(Uint8Array.of(8, 1));
     const bytes = fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(original.length), fc.nat(3), bytes, (at, removed, added) => {
         const view = Uint8Array.of(...original.subarray(0, at), ...added, ...original.subarray(at + removed));
         expect(isTaken(view)).toBe(isWritten(view));

@@ -23,7 +23,7 @@ function runsOf(lengths: readonly number[]): Buffer[] {
 
 function lengthsIn(run: Buffer): number[] {
   const lengths: number[] = [];
-  for (const entry = new RunReader(run); entry.next(); ) lengths.push(entry.end - entry.start);
+  for (const entry = new RunReader(run); entry.next();) lengths.push(entry.end - entry.start);
   return lengths;
 }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
@@ -103,9 +103,9 @@ function expectChanges(state: RegistryState, dumb: ReferenceRegistry, from: numb
 }
 
 describe('RegistryState and its reference model', () => {
-  it('agree on results, events, reads, persisted records and hash after every entry', () => {
+  it('agree on results, events, reads, persisted records and hash after every entry', async () => {
     const seen = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(entries, fc.nat(100), fc.constantFrom(0, 0, 10, 40), (list, share, raisedAt) => {
         const driver = new Driver(limits);
         const { state } = driver;
@@ -234,8 +234,8 @@ describe('RegistryState and its reference model', () => {
     ]);
   });
 
-  it('gives equal results and hashes to two members fed with the same entries', () => {
-    fc.assert(
+  it('gives equal results and hashes to two members fed with the same entries', async () => {
+    await fc.assert(
       fc.property(entries, (list) => {
         const driver = new Driver(limits);
         const dumb = new ReferenceRegistry(driver.limits);

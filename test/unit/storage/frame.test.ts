@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import {
@@ -35,12 +35,12 @@ function segmentWith(entries: readonly Entry[], encoder = new FrameEncoder(), at
 }
 
 describe('a frame', () => {
-  it('round-trips through a reused buffer', () => {
+  it('round-trips through a reused buffer', async () => {
     const encoder = new FrameEncoder();
     const sizes = fc.array(fc.oneof(fc.nat(50), fc.nat(9_000), fc.constantFrom(3_992, 4_052, 4_072, 8_124)), {
       maxLength: 12,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.nat(3), (bytesOfEach, page) => {
         let last = emptyBase;
         const entries = bytesOfEach.map((bytes) => {
@@ -117,9 +117,9 @@ describe('a frame', () => {
     expect(readEntries(segment, 0, { ...reading.frame, entryCount: 2 ** 31 })).toContain('prefix hash of entry 2');
   });
 
-  it('is never considered intact if it consists of random bytes', () => {
+  it('is never considered intact if it consists of random bytes', async () => {
     const segment = Buffer.alloc(framePagesMax * pageBytes);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: pageBytes }), (bytes) => {
         segment.fill(0, 0, pageBytes);
         segment.set(bytes);

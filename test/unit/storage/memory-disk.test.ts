@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { keepAll, keepNothing, MemoryDisk, randomCrash } from '../../kit/fakes/memory-disk.ts';
@@ -44,7 +44,7 @@ describe('the disk in memory', () => {
 
   it('keeps exactly the chosen pages of a write in flight', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.subarray([0, 1, 2, 3]), async (kept) => {
+      fc.property(fc.subarray([0, 1, 2, 3]), async (kept) => {
         const disk = await diskWithFile();
         const file = await disk.open('file');
         const hold = disk.holdNext('sync', 'file');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { candidateOf } from '../../../src/registry/routing/candidate.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
@@ -16,7 +16,7 @@ const { InstanceSpec, InstanceView } = rollcall.v1;
 const naming = { name: 'there', service: 'web', from: 'Web' };
 const endpoint = { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 };
 
-it('the copy of any original is accepted by members and round-trips', () => {
+it('the copy of any original is accepted by members and round-trips', async () => {
   const short = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('', '\ud800', '__proto__', '7', 'a-2', 'a'));
   const text = fc.oneof(
     { arbitrary: short, weight: 5 },
@@ -41,7 +41,7 @@ it('the copy of any original is accepted by members and round-trips', () => {
     tags: fc.array(text, { maxLength: 80, size: 'max' }),
     metadata: fc.dictionary(text, text, { maxKeys: 80, size: 'max' }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(original, (given) => {
       const copy = copyInRollcall(given, naming);
       if (isUnusable(copy)) {

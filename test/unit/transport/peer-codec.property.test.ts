@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -61,8 +61,8 @@ function onlyWireError(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array
 }
 
 describe('a batch', () => {
-  it('round-trips any content', () => {
-    fc.assert(
+  it('round-trips any content', async () => {
+    await fc.assert(
       fc.property(batches, (batch) => {
         expect(plain(decodeAll(encoded(batch)))).toEqual(plain(batch));
       }),
@@ -70,8 +70,8 @@ describe('a batch', () => {
     );
   });
 
-  it('decodes identically with the generated protobuf code', () => {
-    fc.assert(
+  it('decodes identically with the generated protobuf code', async () => {
+    await fc.assert(
       fc.property(batches, (batch) => {
         const bytes = encoded(batch);
         const generated = rollcall.raft.v1.PeerBatch.decode(bytes);
@@ -85,8 +85,8 @@ describe('a batch', () => {
     );
   });
 
-  it('truncated at any byte decodes or throws WireError', () => {
-    fc.assert(
+  it('truncated at any byte decodes or throws WireError', async () => {
+    await fc.assert(
       fc.property(batches, fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }), (batch, share) => {
         const bytes = encoded(batch);
         onlyWireError(decodeAll, bytes.subarray(0, Math.floor(bytes.length * share)));
@@ -95,9 +95,9 @@ describe('a batch', () => {
     );
   });
 
-  it('with any bit flipped decodes or throws WireError', () => {
+  it('with any bit flipped decodes or throws WireError', async () => {
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(batches, fc.nat(), fc.nat({ max: 7 }), (batch, where, bit) => {
         const bytes = encoded(batch);
         const at = where % Math.min(bytes.length, 400);
@@ -119,22 +119,22 @@ describe('every decoder', () => {
     decodeSnapshotAnswer: decodeSnapshotResponse,
     decodeForm,
   };
-  it.each(Object.entries(decoders))('%s decodes random bytes or throws WireError', (_name, decode) => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void onlyWireError(decode, bytes)));
+  it.each(Object.entries(decoders))('%s decodes random bytes or throws WireError', async (_name, decode) => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void onlyWireError(decode, bytes)));
   });
 });
 
 describe('other messages round-trip', () => {
-  it('identity', () => {
-    fc.assert(
+  it('identity', async () => {
+    await fc.assert(
       fc.property(identities, (identity) => {
         expect(decodeIdentity(encodeIdentity(identity))).toEqual(identity);
       }),
     );
   });
 
-  it('form state, also through the generated code', () => {
-    fc.assert(
+  it('form state, also through the generated code', async () => {
+    await fc.assert(
       fc.property(formStates, (state) => {
         expect(decodeForm(encodeForm(state))).toEqual(state);
         const generated = rollcall.raft.v1.FormRequest.decode(encodeForm(state));
@@ -143,8 +143,8 @@ describe('other messages round-trip', () => {
     );
   });
 
-  it('snapshot chunks and answer, also through the generated code', () => {
-    fc.assert(
+  it('snapshot chunks and answer, also through the generated code', async () => {
+    await fc.assert(
       fc.property(identities, fc.integer({ min: 1 }), fc.uint8Array({ minLength: 1 }), (identity, index, body) => {
         const head = { identity, term: 9, snapshot: { index, term: 8, hash: '0123456789abcdef' } };
         expect(decodeSnapshotHead(encodeSnapshotHead(head))).toEqual(head);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PeerOutbox } from '../../../src/core/transport/peer-outbox.ts';
 import type { Encoded } from '../../../src/core/transport/raft-message-codec.ts';
@@ -40,7 +40,7 @@ describe('the outbox of a peer', () => {
     expect(outbox.take(head, 100).bytes).toBe(1);
   });
 
-  it('returns items once and in order, like a plain list', () => {
+  it('returns items once and in order, like a plain list', async () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({ push: fc.array(fc.integer({ min: 1, max: 60 }), { maxLength: 6 }) }),
@@ -50,7 +50,7 @@ describe('the outbox of a peer', () => {
       ),
       { maxLength: 60 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const outbox = new PeerOutbox(400, 12);
         let waiting: number[] = [];

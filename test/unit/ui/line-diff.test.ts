@@ -15,5 +15,5 @@ it('is empty for equal texts, and detects a changed final newline', () => {
 });
 
 it('gives up after the timeout', () => {
-  expect(changedLines('a', 'b', -1_000)).toBeUndefined();
+  expect(changedLines('a\nb\n', 'b\na\n', -1_000)).toBeUndefined();
 });

@@ -61,7 +61,7 @@ class Scenario {
   }
 
   run(changes: number): void {
-    for (let settledAt = 0; this.model.revision < changes; ) {
+    for (let settledAt = 0; this.model.revision < changes;) {
       this.#step();
       if (this.model.revision < settledAt + 700) continue;
       this.#settle();

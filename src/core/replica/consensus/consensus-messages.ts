@@ -56,12 +56,7 @@ export type ConsensusRequest =
 
 /** Methods of the consensus side that return nothing. */
 export type NotificationMethod =
-  | 'setFormState'
-  | 'start'
-  | 'readIndex'
-  | 'setEligible'
-  | 'raiseLevel'
-  | 'reportSnapshot';
+  'setFormState' | 'start' | 'readIndex' | 'setEligible' | 'raiseLevel' | 'reportSnapshot';
 
 /** A one-way notification to the consensus side. */
 export type ConsensusNotification =
@@ -83,12 +78,7 @@ export type ServingRequest =
 
 /** Events that are passed to the serving side unchanged. */
 export type RelayedEvent =
-  | 'onStateReplaced'
-  | 'onConnected'
-  | 'onUnreachable'
-  | 'onSuspected'
-  | 'onLogUnreadable'
-  | 'onRemoved';
+  'onStateReplaced' | 'onConnected' | 'onUnreachable' | 'onSuspected' | 'onLogUnreadable' | 'onRemoved';
 
 /** A one-way notification to the serving side. */
 export type ServingNotification =

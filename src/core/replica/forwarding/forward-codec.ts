@@ -12,8 +12,7 @@ export type ForwardRequest =
   | { readonly kind: 'query'; readonly topic: PeerQueryTopic; readonly query: Uint8Array };
 
 export type ExecuteOutcome =
-  | { readonly ok: true; readonly result: Uint8Array }
-  | { readonly ok: false; readonly error: RollcallError };
+  { readonly ok: true; readonly result: Uint8Array } | { readonly ok: false; readonly error: RollcallError };
 
 export type ForwardResponse =
   | Exclude<wire.ForwardResponse, { kind: 'executed' | 'admin' }>

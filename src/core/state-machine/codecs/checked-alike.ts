@@ -20,7 +20,7 @@ export function isCheckedAlike(a: Uint8Array, b: Uint8Array): boolean {
 
 function valuesOf(spec: Uint8Array, field: number): Uint8Array[] {
   const values: Uint8Array[] = [];
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (reader.field === field) values.push(reader.bytes());
     else reader.skip();
   }

@@ -9,7 +9,7 @@ const metadataField = 8;
 export function hostOf(spec: Uint8Array): string {
   let address: string | undefined;
   let named = '';
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (reader.field === endpointsField && address === undefined) address = stringIn(reader.bytes(), addressField);
     else if (reader.field === metadataField) {
       const entry = reader.bytes();

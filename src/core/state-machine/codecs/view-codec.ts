@@ -123,7 +123,7 @@ export function versionAndZoneOf(spec: Uint8Array): { readonly version: string; 
 /** The address and port of each endpoint that has a port. */
 export function socketsOf(spec: Uint8Array): { readonly address: string; readonly port: number }[] {
   const sockets = [];
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (reader.field === endpointsField) sockets.push(socketOf(reader.message()));
     else reader.skip();
   }

@@ -67,7 +67,7 @@ export class RecordQueue {
   /** Appends the entries of a run, whose memory becomes a chunk. */
   adopt(run: Uint8Array): void {
     this.#chunks.push(run);
-    for (const entry = new RunReader(run); entry.next(); ) this.#enter(entry.start, entry.end - entry.start);
+    for (const entry = new RunReader(run); entry.next();) this.#enter(entry.start, entry.end - entry.start);
   }
 
   get(sequence: number): Uint8Array {

@@ -89,7 +89,7 @@ export class SlotArena {
     if (tail === undefined || tail.bytes.length - tail.used < run.length) tail = this.#addChunk(run.length);
     tail.bytes.set(run, tail.used);
     const starts: number[] = [];
-    for (const entry = new RunReader(run); entry.next(); ) {
+    for (const entry = new RunReader(run); entry.next();) {
       assert(entry.number === first + starts.length, 'record of another slot');
       starts.push(tail.used + entry.start);
     }
@@ -165,7 +165,7 @@ export class SlotArena {
   #emptySparse(): void {
     for (let index = this.#sparse.pop(); index !== undefined; index = this.#sparse.pop()) {
       const chunk = this.#chunks[index] as Chunk;
-      for (let head = 0; head < chunk.used; ) {
+      for (let head = 0; head < chunk.used;) {
         const slot = chunk.bytes.readUInt32LE(head);
         const start = head + slotHeadBytes;
         const end = start + chunk.bytes.readUInt32LE(head + 4);

@@ -80,7 +80,7 @@ export class SortedBlocks {
 
   /** Appends the numbers in [first, end). Grows each block once. */
   appendRange(first: number, end: number): void {
-    for (let item = first; item < end; ) {
+    for (let item = first; item < end;) {
       this.append(item);
       item += 1;
       const block = this.#blocks[this.#block] as Block;

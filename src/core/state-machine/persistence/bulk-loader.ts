@@ -77,7 +77,7 @@ export class BulkLoader {
     group.appendRun(bytes);
     const prefixBytes = instancePrefix.length + group.prefix.length;
     let storedBytes = 0;
-    for (const entry = new RunReader(bytes); entry.next(); ) {
+    for (const entry = new RunReader(bytes); entry.next();) {
       const idAt = entry.start + 1;
       this.#checkView(bytes, idAt + (bytes[entry.start] as number) + 1, entry.end);
       this.#enter(group, entry.number);

@@ -113,7 +113,7 @@ export function* allMissing(table: TableReader): Generator<InstanceName> {
 /** The first services that have a missing instance. */
 export function servicesWithMissing(table: TableReader, countMax: number): ServiceName[] {
   const services: ServiceName[] = [];
-  for (let [next] = table.records(views); next !== undefined && services.length < countMax; ) {
+  for (let [next] = table.records(views); next !== undefined && services.length < countMax;) {
     const { namespace, service } = nameIn(next.id);
     services.push({ namespace, service });
     // DEL sorts after every id.

@@ -195,7 +195,7 @@ function writeOnce(handle: FileHandle, offset: number, bytes: Uint8Array): Promi
 /** Continues after a short write to get the real error. That is safe, since nothing relies on the file yet. */
 async function writeAll(handle: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
   const { length } = bytes;
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     const { bytesWritten } = await handle.write(bytes, done, length - done, offset + done);
     if (bytesWritten === 0) throw new Error(`short write: ${done} of ${length} bytes`);
     done += bytesWritten;

@@ -1,4 +1,3 @@
-import { MessageChannel } from 'node:worker_threads';
 import { assert, must } from '../../../base/assert.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import type { LogCheckpoint, FoundCheckpoint } from './log-checkpoint.ts';
@@ -163,13 +162,7 @@ export async function readLog(disk: Disk, data?: EntryData): Promise<ReadLog> {
  */
 export function release({ buffer, byteLength }: Buffer): void {
   // A small buffer can share its memory with others.
-  if (buffer.byteLength !== byteLength) return;
-  const { transfer } = buffer as { transfer?: (bytes: number) => unknown };
-  if (transfer !== undefined) return void transfer.call(buffer, 0);
-  // Node.js 20 has no `transfer`, but frees what is sent to a closed port.
-  const { port1: port } = new MessageChannel();
-  port.close();
-  port.postMessage(undefined, [buffer as ArrayBuffer]);
+  if (buffer.byteLength === byteLength) (buffer as ArrayBuffer).transfer(0);
 }
 
 /** Returns the segment numbers in order. Ignores other files. */

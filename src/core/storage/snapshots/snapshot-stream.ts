@@ -104,7 +104,7 @@ class ChunkWriter {
 
   /** Copies `bytes`. */
   add(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const taken = Math.min(bytes.length - at, chunkBytesMax - this.#used);
       this.#chunk.set(bytes.subarray(at, at + taken), this.#used);
       at += taken;

@@ -105,7 +105,7 @@ export class BlockPacker implements RecordPacker {
 export function unpackRecords(records: Buffer, add: PackedRecordSink): void {
   const { length } = records;
   const view = new DataView(records.buffer, records.byteOffset, length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const keyAt = at + recordHeadBytes;
     const valueAt = keyAt + view.getUint32(at + 4);
     at = valueAt + view.getUint32(at, true);

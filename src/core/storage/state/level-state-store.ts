@@ -366,7 +366,7 @@ async function* readEnvelopes(
   const range = { ...keys, keyEncoding: 'utf8', highWaterMarkBytes: readBatchBytes } as const;
   const iterator = database.iterator<string, Buffer>(snapshot === undefined ? range : { ...range, snapshot });
   try {
-    for (let next = nextPairs(iterator, path, batchMax); ; ) {
+    for (let next = nextPairs(iterator, path, batchMax); ;) {
       const pairs = await next;
       if (pairs.length === 0) return;
       // LevelDB reads ahead in its own thread while the caller works. A caller that stops early ignores the result.

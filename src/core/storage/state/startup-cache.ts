@@ -144,7 +144,7 @@ async function readBlocks(
     return { records, nextHead: bytes.subarray(length) };
   };
   const first = await readNext(file, buffer.subarray(0, headBytes + blockHeadBytes));
-  for (let block = await readAfter(first.subarray(headBytes)); block !== undefined; ) {
+  for (let block = await readAfter(first.subarray(headBytes)); block !== undefined;) {
     const reading = readAfter(block.nextHead);
     // The read may fail during `afterBlock`, before it is awaited.
     reading.catch(() => undefined);
@@ -178,7 +178,7 @@ async function describeLevelFiles(directory: string, throwIfLate: () => void): P
     throwIfLate();
     text += await withFile(join(directory, name), 'r', async (file) => {
       let [size, checksum] = [0, 0];
-      for (let isMore = true; isMore; ) {
+      for (let isMore = true; isMore;) {
         const bytes = await readNext(file, buffer);
         size += bytes.length;
         checksum = crc32(bytes, checksum);

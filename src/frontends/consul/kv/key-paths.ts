@@ -179,7 +179,7 @@ export class KeyPaths implements PathHandler {
     access.check('ConfigTxn', caller, () => [`${namespace}/${prefix}*`]);
     const { revision } = replica.state.position;
     // Delete in batches: a member that is out of memory could not hold the list of all keys.
-    for (let afterId = '', isMore = true; isMore; ) {
+    for (let afterId = '', isMore = true; isMore;) {
       const table = replica.state.table(configTableName);
       const steps: KeyStep[] = [];
       let bytes = 0;

@@ -121,7 +121,7 @@ export class SessionPaths implements PathHandler {
 
   /** Looks up each session separately, since the table may change while the response is sent. */
   *#all(): Generator<OpenedKeySession, void, undefined> {
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const [next] = keySessionsIn(this.#options.replica.state.table(configTableName), after);
       if (next === undefined) return;
       yield next;

@@ -75,7 +75,7 @@ export class CatalogWrites {
   /** A large node takes several commands. An instance that registers again meanwhile is not removed twice. */
   async #deregisterNode(request: ConsulRequest, node: string): Promise<void> {
     const removed = new Set<string>();
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       let batch: readonly InstanceName[] = [];
       await this.#writer.write(request, (draft) => {
         const all = this.#writer.registered.onNode(request.namespace, node).map(({ name }) => name);

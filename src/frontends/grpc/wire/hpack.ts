@@ -64,7 +64,7 @@ export class HeaderDecoder {
   decode(block: Buffer, listBytesMax: number): readonly HeaderField[] | undefined {
     const fields: HeaderField[] = [];
     let bytes = 0;
-    for (this.#at = 0; this.#at < block.length; ) {
+    for (this.#at = 0; this.#at < block.length;) {
       const first = block[this.#at] as number;
       if ((first & 0xe0) === 0x20) {
         this.#resize(this.#integer(block, 5), bytes === 0);

@@ -80,7 +80,9 @@ export class WireConnection {
     const output = new FrameWriter({ socket, turn, bytesMax: limits.socketBytesMax, onCapacity: () => this.#resume() });
     this.#output = output;
     this.#pings = new PingAcks(output, clock, limits);
-    const onEmpty = (): void => void (this.#servesTo === undefined || this.#end());
+    const onEmpty = (): void => {
+      if (this.#servesTo !== undefined) this.#end();
+    };
     this.#streams = new Streams({ output, clock, limits, onResponded: () => this.#guard.earn(), onEmpty });
     const settings = Buffer.alloc(2 * settingBytes);
     settings.writeUInt16BE(settingIds.maxConcurrentStreams, 0);

@@ -209,7 +209,7 @@ export class KeysApi {
     await replica.waitForRevision(revoked.revision);
     const endMs = clock.monotonicMs() + freedMsMax;
     const { signal } = new AbortController();
-    for (let ms = freedMsMax; keySessionIn(this.#table, leaseId) !== undefined; ) {
+    for (let ms = freedMsMax; keySessionIn(this.#table, leaseId) !== undefined;) {
       if (ms <= 0) {
         const message = 'the session has ended, but its keys are not released yet; retry to wait for them';
         throw new RollcallError('OUTCOME_UNKNOWN', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });

@@ -137,7 +137,7 @@ class WatchedRecords<Entry> {
   async *all(kind: 'snapshot' | 'reset'): AsyncGenerator<TableBatch<Entry>, void> {
     const { bytesOf, fromRecord, isDerived = false, noun, prefix, scope, table } = this.#watched;
     this.revision = this.#parts.replica.state.position.revision;
-    for (let lastId = '', more = true; more; ) {
+    for (let lastId = '', more = true; more;) {
       const entries = this.changes(isDerived ? undefined : lastId);
       if (entries === 'forgotten') {
         throw overloaded(`the ${noun} change faster than you read them; watch fewer, or read faster`);

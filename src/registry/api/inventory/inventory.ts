@@ -318,7 +318,7 @@ function* worstHosts(hosts: Iterable<HostTally>, limit: number): Generator<void,
 /** The searchable fields of an encoded InstanceSpec in lowercase, one on each line. */
 function searchTextOf(spec: Uint8Array): string {
   const lines: string[] = [];
-  for (const reader = new WireReader(spec); reader.next(); ) {
+  for (const reader = new WireReader(spec); reader.next();) {
     if (searchedFields.has(reader.field)) lines.push(reader.string());
     else if (reader.field === endpointsField) lines.push(socketText(reader.message()));
     else if (reader.field === metadataField) lines.push(pairText(reader.bytes(), '='));

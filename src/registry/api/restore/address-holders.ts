@@ -47,7 +47,7 @@ export class AddressHolders {
         for (const view of page.views) if (metaOf(view).modifyRevision >= fromRevision) this.add(view);
         return page.more ? page.lastId : undefined;
       };
-      for (let next: string | undefined = ''; next !== undefined; ) {
+      for (let next: string | undefined = ''; next !== undefined;) {
         const afterId: string = next;
         next = await this.#slices.run(() => readPage(afterId));
       }
@@ -91,7 +91,7 @@ export class AddressHolders {
     const nextNamespace = (after: string): string | undefined =>
       this.#replica.state.namespaces('', after, 1).namespaces[0]?.namespace;
     for (let namespace = nextNamespace(''); namespace !== undefined; namespace = nextNamespace(namespace)) {
-      for (let after = '', more = true; more; ) {
+      for (let after = '', more = true; more;) {
         const page = this.#replica.state.services(namespace, '', after, pageSize);
         yield* page.services;
         after = page.services.at(-1)?.service ?? '';

@@ -24,8 +24,7 @@ import { decodeRequest } from '../decoding/strict-decoder.ts';
 // For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export type ListAppliedRequest =
-  | { readonly source: string; readonly afterId: string }
-  | { readonly objects: readonly AppliedObject[] };
+  { readonly source: string; readonly afterId: string } | { readonly objects: readonly AppliedObject[] };
 
 export interface SetAppliedRequest {
   readonly source: string;

@@ -31,7 +31,7 @@ export class AddressScan {
 
   step(): void {
     if (this.#scan === undefined && this.#isRequested) [this.#scan, this.#isRequested] = [this.#costs(), false];
-    for (let cost = 0; this.#scan !== undefined && cost < stepCostMax; ) {
+    for (let cost = 0; this.#scan !== undefined && cost < stepCostMax;) {
       const next = this.#scan.next();
       if (next.done === true) this.#scan = undefined;
       else cost += next.value;

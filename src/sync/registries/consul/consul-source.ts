@@ -88,7 +88,7 @@ class CatalogReader {
     const { clock } = this.#remote;
     await this.#start();
     yield this.#list('list');
-    for (let verifyMs = clock.monotonicMs() + relistSourceMs; ; ) {
+    for (let verifyMs = clock.monotonicMs() + relistSourceMs; ;) {
       this.#end.signal.throwIfAborted();
       this.#wake = new AbortController();
       if (clock.monotonicMs() >= verifyMs) {

@@ -18,8 +18,7 @@ export interface Surroundings {
 type Attachment = Container['NetworkSettings']['Networks'][string];
 
 export type Reached =
-  | { readonly address: string; readonly port: number; readonly name?: string }
-  | { readonly reason: string };
+  { readonly address: string; readonly port: number; readonly name?: string } | { readonly reason: string };
 
 export function addressOf(container: Container, port: number, surroundings: Surroundings): Reached {
   const { containers, hostAddress, network, own } = surroundings;

@@ -81,7 +81,7 @@ export class EtcdApi {
     visit: (kv: z.output<typeof pair>) => void,
   ): Promise<bigint> {
     const keys = keysBelow(prefix);
-    for (let [key, at] = [keys.key, 0n]; ; ) {
+    for (let [key, at] = [keys.key, 0n]; ;) {
       const body = { ...keys, ...options, key, limit: pageSize, revision: `${at}` };
       const page = await this.send('/v3/kv/range', body, range, signal);
       for (const kv of page.kvs) visit(kv);

@@ -79,7 +79,7 @@ export async function listObjects<Item extends z.ZodType>(
   });
   const path = await pathOf(remote, resource);
   const items: z.output<Item>[] = [];
-  for (let next = ''; ; ) {
+  for (let next = ''; ;) {
     const { value } = await remote.http.json(
       { path, query: { ...selectors, limit: pageSize, continue: next }, signal },
       page,

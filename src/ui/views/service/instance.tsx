@@ -242,7 +242,9 @@ function DeregisterForm({
       warning={remaining === 0 ? `No healthy instance of ${service} remains` : undefined}
       words={['deregister', service, '--id', id]}
       namespace={namespace}
-      onSubmit={async (reason) => void (await call('registry/deregister', { reason, ...request }))}
+      onSubmit={async (reason) => {
+        await call('registry/deregister', { reason, ...request });
+      }}
     >
       <p>
         This removes the instance, and leaves {remaining} healthy. <code>rollcall undo</code> can restore it.

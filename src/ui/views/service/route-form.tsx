@@ -76,7 +76,9 @@ export function RouteForm({ proposal, ...routing }: Routing & { readonly proposa
           : ['route', names.service, ...(isRemoval ? ['--remove'] : shareWords({ shares }))]
       }
       namespace={names.namespace}
-      onSubmit={async (reason) => void (await call('traffic/set-policy', { route: { shares }, reason, ...names }))}
+      onSubmit={async (reason) => {
+        await call('traffic/set-policy', { route: { shares }, reason, ...names });
+      }}
     >
       <p class="quiet">Versions without a number share the rest. Clear all numbers to remove the route.</p>
       <div class="card">

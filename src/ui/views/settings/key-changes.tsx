@@ -28,9 +28,9 @@ export function DeleteForm(props: KeyState) {
       warning={releaseWarning(next)}
       words={['config', 'delete', key]}
       namespace={namespace}
-      onSubmit={async (reason) =>
-        void (await call('config/delete', { namespace, key, ifVersion: present?.version, reason }))
-      }
+      onSubmit={async (reason) => {
+        await call('config/delete', { namespace, key, ifVersion: present?.version, reason });
+      }}
     >
       <p>Programs that follow this key lose its value at once.</p>
       <Difference before={textOf(present)} after="" isHidden={isHidden} />
@@ -47,7 +47,9 @@ export function RollbackForm(props: KeyState & { readonly to: ConfigJson }) {
       warning={releaseWarning(next)}
       words={['config', 'rollback', key, '--to', to.version]}
       namespace={namespace}
-      onSubmit={async (reason) => void (await call('config/rollback', { reason, ...request }))}
+      onSubmit={async (reason) => {
+        await call('config/rollback', { reason, ...request });
+      }}
     >
       <Difference before={textOf(present)} after={textOf(to)} isHidden={isHidden} />
     </ChangeForm>
@@ -83,9 +85,9 @@ export function AbortForm(props: KeyState & { readonly next: ConfigJson }) {
       isDangerous
       words={['config', 'abort', name]}
       namespace={namespace}
-      onSubmit={async (reason) =>
-        void (await call('config/delete', { namespace, key: next.key, ifVersion: next.version, reason }))
-      }
+      onSubmit={async (reason) => {
+        await call('config/delete', { namespace, key: next.key, ifVersion: next.version, reason });
+      }}
     >
       <Difference before={textOf(next)} after={textOf(present)} isHidden={isHidden} />
     </ChangeForm>

@@ -378,7 +378,7 @@ export async function removeAllContainers({ container }: ContainerRuntimeClient)
 async function withoutHeaders(logs: NodeJS.ReadableStream | Buffer): Promise<string> {
   const bytes = Buffer.isBuffer(logs) ? logs : await buffer(logs);
   const pieces: Buffer[] = [];
-  for (let at = 0; at + 8 <= bytes.length; ) {
+  for (let at = 0; at + 8 <= bytes.length;) {
     const length = bytes.readUInt32BE(at + 4);
     pieces.push(bytes.subarray(at + 8, at + 8 + length));
     at += 8 + length;

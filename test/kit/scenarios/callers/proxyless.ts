@@ -35,7 +35,9 @@ const node: CallerKind = {
     const command = [...(await nodeDriver('xds-node')), `xds:///${domainOf(context.target)}`];
     const driver = new DriverProcess(context.workspace.spawn(command, await bootstrap(context)));
     await driver.result('connect', {});
-    return callerOf(context, async (request) => void (await driver.result('call', request)));
+    return callerOf(context, async (request) => {
+      await driver.result('call', request);
+    });
   },
 };
 

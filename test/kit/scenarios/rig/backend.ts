@@ -40,7 +40,9 @@ export class Backend {
   #duePercent = 0;
   readonly #sockets = new Set<Socket>();
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
-  readonly #http2 = createHttp2Server().on('stream', (stream, headers) => this.#serveGrpc(stream, headers));
+  readonly #http2 = createHttp2Server().on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) =>
+    this.#serveGrpc(stream, headers),
+  );
   // Closing idle connections would race with callers that reuse them.
   readonly #http = createHttpServer({ keepAliveTimeout: 0 }, (request, response) => {
     const behavior = request.url === checkPath ? this.checks : this.#arrive(request.headers);

@@ -8,8 +8,7 @@ import { storyLine } from './story.ts';
 
 /** A move identified by content instead of wire position, so that it can be replayed in another order. */
 export type Plan =
-  | { readonly move: Extract<Move, { kind: 'at' }> }
-  | { readonly key: string; readonly way: 'd' | 'r' | 'l' };
+  { readonly move: Extract<Move, { kind: 'at' }> } | { readonly key: string; readonly way: 'd' | 'r' | 'l' };
 
 export interface ReplayResult {
   /** Members and words, the text that replays it. */

@@ -41,7 +41,7 @@ export class IncarnationEnds {
   #endOf(key: string, incarnation: number): number {
     const seen = this.#seen.get(key) ?? [];
     let low = 0;
-    for (let high = seen.length; low < high; ) {
+    for (let high = seen.length; low < high;) {
       const middle = (low + high) >> 1;
       if ((seen[middle]?.incarnation ?? 0) > incarnation) high = middle;
       else low = middle + 1;

@@ -249,7 +249,7 @@ function boundCases(bench: Bench, send: Send): void {
         pieces(100, 256 * 1024, () => (taken += 1)),
       ),
     );
-    for (let before = -1; taken !== before; ) {
+    for (let before = -1; taken !== before;) {
       before = taken;
       await bench.rig.pass(300);
     }

@@ -1,5 +1,5 @@
 // Arbitraries and builders of messages for the transport tests.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Entry, Heartbeat, Message } from '../../../../src/core/raft/types.ts';
 import type { PeerIdentity } from '../../../../src/core/transport/peer-codec.ts';
 import type { Forwarded, FormState } from '../../../../src/core/transport/types.ts';

@@ -13,7 +13,9 @@ export async function startShopPage({ bypassCSP }: { readonly bypassCSP: boolean
   const page = await newPage(browser, cluster.clock.wallMs(), { bypassCSP, viewport: { width: 1_440, height: 900 } });
   const errors: string[] = [];
   page.on('pageerror', ({ message }) => errors.push(message));
-  const open = async (view: string): Promise<void> => void (await page.goto(`${url}/ui/#/${view}`));
+  const open = async (view: string): Promise<void> => {
+    await page.goto(`${url}/ui/#/${view}`);
+  };
   const expectText = (text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor();
   return { browser, client, errors, expectText, open, page, shop, url };
 }

@@ -70,7 +70,7 @@ describe('the pool of workers', () => {
     const told: number[] = [];
     const stop = reportCpuTime((cpuMs) => told.push(cpuMs), 50);
     await eventually(() => {
-      for (const endMs = performance.now() + 10; performance.now() < endMs; );
+      for (const endMs = performance.now() + 10; performance.now() < endMs;);
       expect(told.length).toBeGreaterThan(1);
     });
     const { length } = told;

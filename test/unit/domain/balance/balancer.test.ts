@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   Balancer,
@@ -182,8 +182,8 @@ describe('any balancer', () => {
     fc.record({ waitMs: fc.integer({ min: 1, max: 60_000 }) }),
   );
 
-  it('picks a current instance unless all are excluded', () => {
-    fc.assert(
+  it('picks a current instance unless all are excluded', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...policies),
         fc.array(step),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isOrderable, successorsOf } from '../../../kit/simulator/linearizability/brute-force.ts';
 import { checkLinearizable } from '../../../kit/simulator/linearizability/check-linearizable.ts';
@@ -170,12 +170,12 @@ describe('compared with brute force', () => {
     ),
   );
 
-  it('agrees on register histories', () => {
+  it('agrees on register histories', async () => {
     const seen = { true: 0, false: 0 };
     const operation = fc
       .tuple(times, registerCall, fc.nat(8))
       .map(([time, [input, output], latest]) => timed<RegisterInput, RegisterOutput>(time, input, output, latest));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 6 }), (history) => {
         const expected = isOrderable(history, null, successorsOf(registerModel));
         seen[`${expected}`] += 1;
@@ -186,7 +186,7 @@ describe('compared with brute force', () => {
     expect(Math.min(seen.true, seen.false)).toBeGreaterThan(runs.numRuns / 10);
   });
 
-  it('agrees on text histories', () => {
+  it('agrees on text histories', async () => {
     const seen = { true: 0, false: 0 };
     const text = fc.constantFrom('a', 'b');
     const call = fc.oneof(
@@ -202,7 +202,7 @@ describe('compared with brute force', () => {
     const operation = fc
       .tuple(times, call, fc.nat(8))
       .map(([time, [input, output], latest]) => timed<TextInput, TextOutput>(time, input, output, latest));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 6 }), (history) => {
         const expected = isOrderable(history, '', successorsOf(textModel));
         seen[`${expected}`] += 1;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isOrderable, type Successors } from '../../../kit/simulator/linearizability/brute-force.ts';
 import { checkInstances } from '../../../kit/simulator/linearizability/check-instances.ts';
@@ -120,11 +120,11 @@ function isAnswer(response: InstanceOutput, told: InstanceOutput): boolean {
 }
 
 describe('the instance model, compared with brute force', () => {
-  it('agrees, even if reads reveal operations without a response', () => {
+  it('agrees, even if reads reveal operations without a response', async () => {
     const seen = { true: 0, false: 0 };
     // Run more cases manually. Each tries every order of up to six operations.
     const numRuns = cases(1_500);
-    fc.assert(
+    await fc.assert(
       fc.property(history, (drawn) => {
         const operations = operationsOf(drawn);
         const expected = isOrderable(operations, emptyReference, successors);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   checkRevisionOrder,
@@ -72,7 +72,7 @@ describe('checkRevisionOrder', () => {
     for (const operation of bad) expect(() => checkRevisionOrder([operation])).toThrow(HistoryError);
   });
 
-  it('agrees with a pairwise comparison', () => {
+  it('agrees with a pairwise comparison', async () => {
     const seen = { true: 0, false: 0 };
     const operation = fc
       .record({
@@ -83,7 +83,7 @@ describe('checkRevisionOrder', () => {
         kind: fc.constantFrom('change' as const, 'read' as const, 'stale' as const),
       })
       .map(({ client, start, length, revision, kind }) => respond(kind, start, start + length, revision, client));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 5 }), fc.boolean(), (history, staleNeverBack) => {
         const expected = history.every((one, i) =>
           history.every((other, j) => i === j || isPairRight(one, other, staleNeverBack)),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must, unreachable } from '../../../../src/base/assert.ts';
 import { rollcall } from '../../../../src/gen/rollcall.js';
@@ -205,9 +205,9 @@ function sessionOutput(input: InstanceInput, { status, incarnation, reason }: Se
 }
 
 describe('the model of an instance, against the state machine', () => {
-  it('accepts all results of the state machine, and rejects a read of other content', () => {
+  it('accepts all results of the state machine, and rejects a read of other content', async () => {
     const seen = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), (steps) => {
         const driver = new Driver();
         for (const one of steps) driver.run(one);

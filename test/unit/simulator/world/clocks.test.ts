@@ -106,12 +106,18 @@ describe('the clock of a process', () => {
     const world = new WorldClock();
     const clock = new ProcessClock(new MachineClock(world));
     let ran = 0;
-    clock.setTimer(10, () => void ran++);
+    clock.setTimer(10, () => {
+      ran++;
+    });
     clock.freeze();
-    clock.setTimer(20, () => void ran++);
+    clock.setTimer(20, () => {
+      ran++;
+    });
     runUntil(world, 15);
     clock.end();
-    clock.setTimer(5, () => void ran++);
+    clock.setTimer(5, () => {
+      ran++;
+    });
     clock.thaw();
     runUntil(world, 100);
     expect(ran).toBe(0);
