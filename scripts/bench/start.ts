@@ -43,7 +43,7 @@ interface Running {
   readonly ms: number;
 }
 
-/** This variable makes Node 20 load hundreds of certificates at startup. */
+/** This variable makes Node.js load hundreds of certificates at startup. */
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
 async function serves(http: string): Promise<boolean> {

@@ -2,21 +2,13 @@
 import type { Plugin } from 'esbuild';
 
 /** Node.js built-ins that are loaded on first use. */
-const lateBuiltins = ['child_process', 'dns', 'https', 'perf_hooks', 'readline', 'worker_threads', 'zlib'];
+const lateBuiltins = ['child_process', 'dns', 'https', 'net', 'perf_hooks', 'readline', 'worker_threads', 'zlib'];
 const nodePrefix = /^node:/;
-
-/**
- * grpc-js calls `isIPv6` for every address. In Node 20, compiling its regular expression takes as long as a whole call
- * to a member.
- */
-const quickIsIPv6 = "(text) => String(text).includes(':') && loaded().isIPv6(text)";
 
 /** Exports getters, so that an import alone loads nothing. */
 async function lateModule(path: string): Promise<string> {
   const names = path.startsWith('node:') ? Object.keys((await import(path)) as object) : ['loadSync'];
-  const quick = path === 'node:net' ? { isIPv6: quickIsIPv6 } : {};
-  const values = Object.entries({ ...Object.fromEntries(names.map((name) => [name, `loaded().${name}`])), ...quick });
-  const getters = values.map(([name, value]) => `${name}: { get: () => ${value} },`);
+  const getters = names.map((name) => `${name}: { get: () => loaded().${name} },`);
   // esbuild adds the default itself.
   const exported = getters.filter((line) => !line.startsWith('default:')).join('\n');
   // `require` takes microseconds also for a module that is loaded.
@@ -28,7 +20,7 @@ export const lateModules: Plugin = {
   name: 'late-modules',
   setup: (build) => {
     const namespace = 'late';
-    const builtins = new RegExp(`^(?:node:)?(?:net|${lateBuiltins.join('|')})$`);
+    const builtins = new RegExp(`^(?:node:)?(?:${lateBuiltins.join('|')})$`);
     build.onResolve({ filter: builtins }, ({ path, namespace: from }) =>
       from === namespace ? { path, external: true } : { path: `node:${path.replace(nodePrefix, '')}`, namespace },
     );

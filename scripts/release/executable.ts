@@ -23,7 +23,7 @@ export interface ExecutableOptions {
   readonly maker: string;
 }
 
-/** Node.js 24 lets young objects take four times as much memory as 20 does. The launcher unsets it for other threads. */
+/** By default, young objects may take four times as much memory. The launcher unsets it for other threads. */
 const youngHeapFlag = '--max-semi-space-size=16';
 
 const root = join(import.meta.dirname, '../..');

@@ -131,7 +131,6 @@ export function fromView(view: rollcall.v1.InstanceView.$Properties | null | und
   const meta = view?.meta;
   const status = statuses[spec?.status ?? 0] ?? 'unrecognised';
   const condition = view?.condition ? fromCondition(view.condition) : undefined;
-  // On Node.js 20, a literal that begins with a spread and adds fields is many times slower to build.
   const { namespace, service, id } = fromKey(spec);
   return {
     namespace,

@@ -14,8 +14,8 @@ function abortLinks(this: AbortSignal): void {
 }
 
 /**
- * Returns a signal that aborts with the first of its sources. It replaces `AbortSignal.any`, which in Node.js 20 and 22
- * keeps memory for each call as long as a source lives.
+ * Returns a signal that aborts with the first of its sources. It replaces `AbortSignal.any`, whose signals stay
+ * in memory as long as a source lives and they have a listener.
  */
 export function linkSignals(...signals: readonly (AbortSignal | null | undefined)[]): LinkedSignal {
   const sources = signals.filter((source) => source !== null && source !== undefined);

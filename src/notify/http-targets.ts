@@ -28,7 +28,7 @@ async function post(url: URL, body: object, environment: Environment): Promise<v
   const credentials = username + password && Buffer.from(unescape(`${username}:${password}`)).toString('base64');
   let dispatcher: Agent | ProxyAgent | undefined;
   try {
-    dispatcher = proxy === '' ? new Agent() : new ProxyAgent(proxy);
+    dispatcher = proxy === '' ? new Agent({ allowH2: false }) : new ProxyAgent({ uri: proxy, allowH2: false });
     const {
       body: unread,
       headers,

@@ -57,7 +57,6 @@ export function candidateOf(
   return {
     name: found.name,
     protocol: found.protocol,
-    // A leading spread would be much slower on Node.js 20.
     ...choosableOf(instance, found),
     version,
     incarnation,

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { Agent } from 'undici';
+import type { Dispatcher } from 'undici';
 import { isIdempotent, RetryBudget } from '../../domain/balance/retries.ts';
 import { callFailure } from '../../domain/call-failure.ts';
 import { type CallSpan, tracedMethod } from '../../domain/call-span.ts';
@@ -160,15 +160,16 @@ function streamOf(body: unknown): StreamedBody | undefined {
   return isStream ? new StreamedBody(body as AsyncIterable<Uint8Array>) : undefined;
 }
 
-let agent: Agent | undefined;
+let agent: Dispatcher | undefined;
 let mutualAgents: MutualAgents | undefined;
 
 /** Loads undici lazily: most programs do not use `fetch`. */
-async function connections(): Promise<Agent> {
+async function connections(): Promise<Dispatcher> {
   // Loads Node's built-in undici first. Otherwise ours would become the dispatcher of the program's own `fetch`.
   new Headers().has('host');
   const undici = await import('undici');
-  agent ??= forgivingAgent(undici, new SystemClock());
+  // The `fetch` of the executable's Node.js 24 has the handlers of undici 7.
+  agent ??= new undici.Dispatcher1Wrapper(forgivingAgent(undici, new SystemClock()));
   mutualAgents ??= new MutualAgents(undici, new SystemClock());
   return agent;
 }

@@ -30,18 +30,10 @@ export class StreamedBody {
   }
 
   #read(): Promise<IteratorResult<Uint8Array>> {
-    const part = this.#nextPart();
+    const part = Promise.try(() => this.#source.next());
     part.catch(() => (this.hasFailed = true));
     if (this.#kept?.length === keptPartsMax) this.#kept = undefined;
     this.#kept?.push(part);
     return part;
-  }
-
-  /** Node.js 20 stops reading an iterable after an empty part. */
-  async #nextPart(): Promise<IteratorResult<Uint8Array>> {
-    for (;;) {
-      const part = await this.#source.next();
-      if (part.done === true || part.value.length !== 0) return part;
-    }
   }
 }

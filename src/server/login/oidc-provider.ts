@@ -159,8 +159,8 @@ export class OidcProvider {
 
   readonly #fetch: oidc.CustomFetch = async (url, { body, headers, method, redirect, signal }) => {
     const ca = await readAuthorities(this.#config);
-    const tls = { checkServerIdentity: checkServerName, ...(ca !== undefined && { ca }) };
-    const options = { connect: tls, maxResponseSize: responseBytesMax };
+    const tls = { allowH2: false, checkServerIdentity: checkServerName, ...(ca !== undefined && { ca }) };
+    const options = { allowH2: false, connect: tls, maxResponseSize: responseBytesMax };
     const isLocal = isLoopback(new URL(url).hostname.replace(/^\[|\]$/g, ''));
     const dispatcher = isLocal ? new Agent(options) : new EnvHttpProxyAgent({ ...options, requestTls: tls });
     try {

@@ -294,11 +294,16 @@ export class RemoteHttp {
       throw new SyncError('the proxy is not a URL; correct HTTPS_PROXY or HTTP_PROXY, or write `proxy: none`');
     void this.#agent?.value.close().catch(() => undefined);
     const timeout = remoteHttpLimits.connectMs;
-    const connect = { timeout, checkServerIdentity: checkServerName, ...tls };
+    const connect = { timeout, allowH2: false, checkServerIdentity: checkServerName, ...tls };
     const value =
       proxy === ''
         ? new Agent({ connect: socketPath === undefined ? connect : { timeout, socketPath } })
-        : new ProxyAgent({ uri: proxy, requestTls: connect, proxyTls: { timeout }, proxyTunnel: false });
+        : new ProxyAgent({
+            uri: proxy,
+            requestTls: connect,
+            proxyTls: { timeout, allowH2: false },
+            proxyTunnel: false,
+          });
     this.#agent = { value, settings };
     return value;
   }
