@@ -15,7 +15,7 @@ import type { MeasuredCluster } from './failover/measured-cluster.ts';
 import { RollcallCluster } from './failover/rollcall-cluster.ts';
 
 const groups = [...new Set(rateRows.map(({ group }) => group)), 'memory', 'services', 'start', 'restart'];
-const help = `Usage: npm run bench -- [cluster] [options]    (after npm run build; needs Linux and Go 1.26)
+const help = `Usage: npm run bench -- [cluster] [options]    (after npm run build; needs Linux and Go 1.27)
 
   --peer etcd     measures three members of etcd too, in alternating rounds
   --quick         2 rounds of 0.7 s; one round for rows that need a filled cluster

@@ -10,12 +10,13 @@ import {
   grpcResponseBytesMax,
   isServing,
 } from '../../daemon/net/local-checks.ts';
+import { type NamedServer, namedServer } from '../../base/net/server-name.ts';
 import type { Fields } from '../../frontends/consul/body.ts';
 import { type CheckResult, InvalidTarget, type Probe } from './check-result.ts';
 
-export function tlsOptionsOf(fields: Fields): { readonly rejectUnauthorized: boolean; readonly servername?: string } {
+export function tlsOptionsOf(fields: Fields): NamedServer & { readonly rejectUnauthorized: boolean } {
   const servername = fields.text('TLSServerName');
-  return { rejectUnauthorized: !fields.flag('TLSSkipVerify'), ...(servername === '' ? {} : { servername }) };
+  return { rejectUnauthorized: !fields.flag('TLSSkipVerify'), ...(servername === '' ? {} : namedServer(servername)) };
 }
 
 export function tcpProbe(fields: Fields): Probe {

@@ -4,6 +4,7 @@ import { Agent, buildConnector } from 'undici';
 import type { HttpCall } from './http-call.ts';
 import type { Clock } from '../../base/clock.ts';
 import { MutualAgents } from '../../client/mutual-tls/mutual-agents.ts';
+import type { NamedServer } from '../../base/net/server-name.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { forgivingAgent } from '../../client/resolve/forgiving-socket.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
@@ -12,7 +13,7 @@ import { confirming, hostOf, lookUpHost } from '../container-addresses.ts';
 import { fieldLines, forHttp1 } from '../header-fields.ts';
 import { headersFor, reachOf, trailersFor } from '../headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
-import { type InstanceTls, instanceTls } from './instance-tls.ts';
+import { instanceTls } from './instance-tls.ts';
 import { sendTrailers } from './request-trailers.ts';
 
 /** Attempts have their own timeout, and bodies have none. */
@@ -50,7 +51,7 @@ export class HttpForwarder {
     this.#mutual.destroy();
   }
 
-  #agentFor(key: string, tls: InstanceTls & { readonly ca?: string }): Agent {
+  #agentFor(key: string, tls: NamedServer & { readonly ca?: string }): Agent {
     const known = this.#agents.get(key);
     if (known !== undefined) return known;
     const connector: typeof buildConnector = (options) =>

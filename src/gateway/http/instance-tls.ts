@@ -1,9 +1,6 @@
-import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { checkServerName } from '../../base/net/server-name.ts';
+import { checkServerName, type NamedServer, namedServer } from '../../base/net/server-name.ts';
 import type { Forwarded } from '../headers.ts';
-
-export type InstanceTls = Pick<ConnectionOptions, 'checkServerIdentity' | 'servername'>;
 
 /** The options of `node:https` for mutual TLS. */
 export function httpOptions(mutual: ConnectionOptions): object {
@@ -11,11 +8,8 @@ export function httpOptions(mutual: ConnectionOptions): object {
 }
 
 /** Accepts a certificate for the instance's address or the service's name, unless the configuration has a name. */
-export function instanceTls(service: string, { host, serverName }: Forwarded): InstanceTls {
-  if (serverName) {
-    const check: typeof checkServerName = (_, certificate) => checkServerName(serverName, certificate);
-    return { checkServerIdentity: check, ...(isIP(serverName) === 0 && { servername: serverName }) };
-  }
+export function instanceTls(service: string, { host, serverName }: Forwarded): NamedServer {
+  if (serverName) return namedServer(serverName);
   if (host) return {};
   return {
     checkServerIdentity: (address, certificate) =>

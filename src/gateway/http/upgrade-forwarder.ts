@@ -69,14 +69,17 @@ async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
   const { bytesMax } = bodyLimits;
   if (length > bytesMax) throw new Problem(413, `an upgrade request may have at most ${bytesMax} bytes`);
   if (head.length > 0) socket.unshift(head);
-  const parts: Buffer[] = [];
-  let left = length;
+  const hasLeft = (): never => {
+    throw new Problem(400, 'the caller left before the end of the body');
+  };
+  const parts = (await request.toArray().catch(hasLeft)) as Buffer[];
+  // The executable's Node.js 24 leaves the body in the socket instead.
+  let left = parts.reduce((rest, part) => rest - part.length, length);
   while (left > 0) {
     const part = socket.read(Math.min(left, socket.readableLength)) as Buffer | null;
     if (part === null) {
       await new Promise((resolve) => socket.once('readable', resolve).once('end', resolve).once('close', resolve));
-      if (socket.destroyed || socket.readableEnded)
-        throw new Problem(400, 'the caller left before the end of the body');
+      if (socket.destroyed || socket.readableEnded) hasLeft();
       continue;
     }
     parts.push(part);

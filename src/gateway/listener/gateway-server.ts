@@ -95,7 +95,6 @@ export const gatewayLimits = {
 
 /** Other versions of HTTP itself. Java's standard client offers one with each call. */
 const versionsOfHttp = /^(?:h2c|http\/[\d.]+|tls\/[\d.]+)$/i;
-const upgradeHeaders: ReadonlySet<string> = new Set(['upgrade', 'http2-settings']);
 
 /** How long browsers cache a preflight response, s. */
 const corsMaxAgeSeconds = 600;
@@ -106,8 +105,6 @@ export class GatewayServer {
   readonly #options: GatewayServerOptions;
   readonly #forwarder: HttpForwarder;
   readonly #unread: UnreadResponses;
-  /** Node's listener that reads requests from a connection. */
-  readonly #serve: ReturnType<Server['listeners']>[number];
 
   constructor(options: GatewayServerOptions) {
     this.#options = options;
@@ -123,11 +120,11 @@ export class GatewayServer {
       requestTimeout: 0,
       keepAlive: true,
       keepAliveInitialDelay: silentMsMax,
+      shouldUpgradeCallback: (request) => !isOptionalUpgrade(request),
     });
     this.server.maxConnections = connectionsMax;
     // Node would drop further headers silently. Their size is limited anyway.
     this.server.maxHeadersCount = 0;
-    this.#serve = must(this.server.listeners('connection')[0], 'an HTTP server that accepts connections');
     this.server.on('request', (request, response) => void this.#respond(request, response));
     this.server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
   }
@@ -194,11 +191,6 @@ export class GatewayServer {
   }
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    if (isOptionalUpgrade(request)) {
-      socket.unshift(Buffer.concat([headWithoutUpgrade(request), head]));
-      this.#serve.call(this.server, socket);
-      return;
-    }
     const report = this.recordOf(request);
     socket.on('error', () => socket.destroy());
     try {
@@ -287,22 +279,6 @@ function isOptionalUpgrade({ headers }: IncomingMessage): boolean {
   // An unknown length would leave unclear where the other protocol begins.
   if (headers['transfer-encoding'] !== undefined) return true;
   return (headers.upgrade ?? '').split(',').every((each) => versionsOfHttp.test(each.trim()));
-}
-
-/** Rebuilds the request head without the upgrade headers. */
-function headWithoutUpgrade({ httpVersion, method, rawHeaders, url }: IncomingMessage): Buffer {
-  const lines = [`${method} ${url} HTTP/${httpVersion}`];
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    const [name = '', value = ''] = [rawHeaders[i], rawHeaders[i + 1]];
-    if (upgradeHeaders.has(name.toLowerCase())) continue;
-    lines.push(`${name}: ${name.toLowerCase() === 'connection' ? otherOptions(value) : value}`);
-  }
-  return Buffer.from([...lines, '', ''].join('\r\n'), 'latin1');
-}
-
-function otherOptions(connection: string): string {
-  const options = connection.split(',').map((each) => each.trim());
-  return options.filter((each) => !upgradeHeaders.has(each.toLowerCase())).join(', ');
 }
 
 /**

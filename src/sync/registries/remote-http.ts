@@ -5,7 +5,7 @@ import { createGunzip } from 'node:zlib';
 import { Agent, type Dispatcher, ProxyAgent, request } from 'undici';
 import type * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
-import { checkServerName } from '../../base/net/server-name.ts';
+import { checkServerName, namedServer } from '../../base/net/server-name.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RegistryConfig } from '../config.ts';
 import { SyncError } from '../connector.ts';
@@ -294,7 +294,14 @@ export class RemoteHttp {
       throw new SyncError('the proxy is not a URL; correct HTTPS_PROXY or HTTP_PROXY, or write `proxy: none`');
     void this.#agent?.value.close().catch(() => undefined);
     const timeout = remoteHttpLimits.connectMs;
-    const connect = { timeout, allowH2: false, checkServerIdentity: checkServerName, ...tls };
+    const { servername, ...rest } = tls;
+    const connect = {
+      timeout,
+      allowH2: false,
+      checkServerIdentity: checkServerName,
+      ...rest,
+      ...(servername && namedServer(servername)),
+    };
     const value =
       proxy === ''
         ? new Agent({ connect: socketPath === undefined ? connect : { timeout, socketPath } })

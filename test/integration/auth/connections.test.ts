@@ -42,7 +42,13 @@ it('two connections from the same source port have separate identities', async (
   const [localPort = 0] = await freePorts(1);
   const open = async (port: number, credential: { readonly cert?: string; readonly key?: string }) => {
     const socket = new Socket().connect({ host: '127.0.0.1', port, localAddress: '127.0.0.1', localPort });
-    const opened = connect({ socket, ca: authority.certificate, ALPNProtocols: ['h2'], ...credential });
+    const opened = connect({
+      socket,
+      host: 'localhost',
+      ca: authority.certificate,
+      ALPNProtocols: ['h2'],
+      ...credential,
+    });
     await once(opened, 'data');
     return opened;
   };

@@ -96,7 +96,7 @@ describe('rollcall snapshot save', () => {
   it('writes to standard output, but not to a terminal', async () => {
     const stdout = new PassThrough({ highWaterMark: 2 ** 26 });
     expect(await saveWith('-', { stdout })).toBe(exitCodes.ok);
-    const file = scratch.write('piped', stdout.read() as Buffer);
+    const file = scratch.write('piped', stdout.read(stdout.readableLength) as Buffer);
     expect(await told('verify', file)).toContain('piped is intact: revision');
     const terminal = Object.assign(new Captured(), { isTTY: true });
     expect(await saveWith('-', { stdout: terminal })).toBe(exitCodes.usage);

@@ -221,7 +221,7 @@ describe('the gateway', () => {
     const waiting = client.call('echo', Buffer.from('waited'));
     const inTime = client.call('echo', Buffer.alloc(0), {}, 200);
     await expect(inTime).rejects.toMatchObject({ code: grpc.status.DEADLINE_EXCEEDED });
-    calls[0]?.cancel();
+    calls[0]?.end();
     expect(String(await waiting)).toBe('waited');
   });
 });

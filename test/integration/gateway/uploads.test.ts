@@ -209,8 +209,8 @@ describe('a protocol upgrade', () => {
     const instance = createHttpServer().on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.write('HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n');
       socket.write(`${request.method} `);
-      socket.write(head);
-      socket.pipe(socket);
+      request.pipe(socket, { end: false });
+      request.once('end', () => socket.write(head, () => socket.pipe(socket)));
     });
     const { port, server } = await gatewayTo(instance);
     const socket = connect(port, '127.0.0.1');

@@ -154,7 +154,9 @@ describe.each(wireNames)('streams, with the wire %s', (wire) => {
     for (const stream of streams) stream.on('error', () => undefined);
     await until(() => harness.observer.streams.Watch === 2, 'two are open');
     const third = client.registry('Register', registerBytes('third'));
-    streams[0]?.cancel();
+    // Node's own HTTP/2 still counts a cancelled stream while it reads the next frames.
+    if (wire === 'grpc-js') streams[0]?.end();
+    else streams[0]?.cancel();
     expect((await third).length).toBeGreaterThan(0);
   });
 });

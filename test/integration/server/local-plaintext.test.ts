@@ -43,7 +43,7 @@ it("the CLI in a member's pod works with the member's certificate files", async 
 
 it('a caller cannot spoof its connection, and thus its identity, with a header', async () => {
   const secure = credentials.createSsl(readFileSync(memberFile('members-ca.crt')));
-  const grpc = new Client(cluster.servers, secure);
+  const grpc = new Client(cluster.servers, secure, { 'grpc.ssl_target_name_override': 'localhost' });
   const identities = new Set<string | null | undefined>();
   const same = (bytes: Buffer): Buffer => bytes;
   await operator.status();

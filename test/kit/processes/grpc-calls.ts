@@ -4,6 +4,8 @@ const same = (value: Buffer): Buffer => value;
 /** A member that was killed is back within a moment: the default backoff of up to two minutes would miss it. */
 const channel = {
   'grpc.enable_http_proxy': 0,
+  // grpc-js would send the address as the server's name, which Node.js forbids.
+  'grpc.ssl_target_name_override': 'localhost',
   'grpc.initial_reconnect_backoff_ms': 20,
   'grpc.max_reconnect_backoff_ms': 100,
   'grpc.use_local_subchannel_pool': 1,

@@ -13,7 +13,8 @@ export function takeBuffer(bytes: number): Buffer<ArrayBuffer> {
   const spare = isWorthKeeping(bytes) ? spares.pop() : undefined;
   // Drop other spares: an oversized one would let a stalled client hold more memory than is counted.
   const fits = spare !== undefined && spare.length >= bytes && spare.length <= 2 * bytes;
-  return fits ? spare : Buffer.allocUnsafe(bytes);
+  if (fits) return spare;
+  return bytes < bytesMin ? Buffer.allocUnsafe(bytes) : Buffer.allocUnsafeSlow(bytes);
 }
 
 /** The callback for the last write of a buffer. Undefined: it is not worth keeping. */
