@@ -99,16 +99,15 @@ export class PeerServer {
       if (this.#listener.listening) this.#listener.close(() => resolve());
       else resolve();
     });
-    await new Promise<void>((resolve) => {
-      const timer = this.#clock.setTimer(graceMs, () => resolve());
-      this.#server.tryShutdown(() => {
-        timer.cancel();
-        resolve();
-      });
+    // Its callback does not wait for the calls, so the sockets tell when they have ended.
+    this.#server.tryShutdown(() => undefined);
+    for (const socket of this.#sockets.values()) if (!this.#spoken.has(socket)) socket.destroy();
+    const timer = this.#clock.setTimer(graceMs, () => {
+      for (const socket of this.#sockets.values()) socket.destroy();
     });
-    this.#server.forceShutdown();
-    for (const socket of this.#sockets.values()) socket.destroy();
     await listenerClosed;
+    timer.cancel();
+    this.#server.forceShutdown();
   }
 
   #watch(socket: Socket): void {

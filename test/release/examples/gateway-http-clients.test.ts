@@ -59,7 +59,7 @@ function needs(context: TestContext, what: string, command: string, ...args: rea
 }
 
 it("Java's standard client gets the responses of the instance, and a WebSocket", async (context) => {
-  needs(context, 'a JDK of Java 17', 'javac', '-version');
+  needs(context, 'a JDK of Java 25', 'javac', '-version');
   expect((await printed('java', 'HttpCalls.java')).split('\n')).toEqual([...responses, 'socket hello', '']);
 });
 
@@ -69,7 +69,7 @@ it("Go's standard client gets the responses of the instance", async (context) =>
 });
 
 it("Python's standard client gets the responses of the instance", async (context) => {
-  needs(context, 'Python 3.10', 'python3', '--version');
+  needs(context, 'Python 3.15', 'python3', '--version');
   expect((await printed('python3', 'http_calls.py')).split('\n')).toEqual([...responses, '']);
 });
 
