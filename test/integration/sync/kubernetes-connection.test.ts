@@ -146,3 +146,9 @@ it('finds the API server of its pod without DNS', async () => {
   const { servers } = await new KubernetesConnection(configOf(fields, {})).load();
   expect(servers).toEqual(['https://kubernetes.default.svc']);
 });
+
+it('checks an address in tls-server-name against the certificate', async () => {
+  const { kubeconfig } = await cluster({ 'tls-server-name': '10.0.0.1' });
+  const environment = { KUBECONFIG: secretFile(kubeconfig({ token: 'first' })) };
+  await expect(identity({}, environment)).rejects.toThrow("IP: 10.0.0.1 is not in the cert's list");
+});
