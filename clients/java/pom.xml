@@ -20,14 +20,14 @@
   <properties>
     <!-- The Makefile passes the version of package.json. -->
     <revision>0.3.0-dev</revision>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
-    <spring-boot.version>4.2.0</spring-boot.version>
-    <spring-cloud.version>5.1.0</spring-cloud.version>
-    <!-- The versions that Spring Boot manages, so that its users run what was tested. -->
-    <grpc.version>1.84.1</grpc.version>
-    <protobuf.version>4.36.2</protobuf.version>
+    <spring-boot.version>4.2.1</spring-boot.version>
+    <spring-cloud.version>5.1.1</spring-cloud.version>
+    <!-- The starter and the matrix test the versions that Spring Boot manages. -->
+    <grpc.version>1.86.0</grpc.version>
+    <protobuf.version>4.37.1</protobuf.version>
     <!-- Generated code runs only on a protobuf that is at least as new as its generator. -->
     <protoc.version>3.25.8</protoc.version>
     <junit.version>6.1.3</junit.version>
@@ -46,7 +46,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-install-plugin</artifactId>
-          <version>3.1.4</version>
+          <version>3.2.0</version>
         </plugin>
         <plugin>
           <artifactId>maven-compiler-plugin</artifactId>
@@ -63,7 +63,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId>
-          <version>3.6.1</version>
+          <version>3.7.0</version>
           <configuration>
             <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djdk.httpclient.allowRestrictedHeaders=host</argLine>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
@@ -90,9 +90,30 @@
     </pluginManagement>
     <plugins>
       <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.7.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion>
+                  <version>${maven.compiler.release}</version>
+                </requireJavaVersion>
+                <requireMavenVersion>
+                  <version>3.10</version>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>flatten-maven-plugin</artifactId>
-        <version>1.7.0</version>
+        <version>1.10.2</version>
         <configuration>
           <outputDirectory>${project.build.directory}</outputDirectory>
         </configuration>
@@ -109,7 +130,7 @@
       <plugin>
         <groupId>com.spotify.fmt</groupId>
         <artifactId>fmt-maven-plugin</artifactId>
-        <version>2.25</version>
+        <version>2.29</version>
         <configuration>
           <forkMode>never</forkMode>
           <skipSourceDirectory>true</skipSourceDirectory>
@@ -151,7 +172,7 @@
           <dependency>
             <groupId>com.puppycrawl.tools</groupId>
             <artifactId>checkstyle</artifactId>
-            <version>10.26.1</version>
+            <version>14.6.0</version>
           </dependency>
         </dependencies>
       </plugin>

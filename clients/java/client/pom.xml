@@ -40,6 +40,7 @@
     <dependency>
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-sdk-testing</artifactId>
+      <!-- The instrumentation above uses internal classes of this version. -->
       <version>1.57.0</version>
       <scope>test</scope>
     </dependency>

@@ -19,7 +19,7 @@
   </modules>
 
   <properties>
-    <release-train.version>2026.0.0</release-train.version>
+    <release-train.version>2026.0.1</release-train.version>
   </properties>
 
   <dependencyManagement>

@@ -57,7 +57,7 @@
     <dependency>
       <groupId>io.github.openfeign</groupId>
       <artifactId>feign-core</artifactId>
-      <version>13.6</version>
+      <version>13.20</version>
       <scope>provided</scope>
     </dependency>
     <dependency>

@@ -25,7 +25,7 @@ function saveFiles(page: string, scratch: Scratch): string[] {
 }
 
 async function build(command: string, cwd: string, context: TestContext): Promise<void> {
-  const needs = 'needs Java 17, Maven and the libraries of the page, which .ci/install fetches';
+  const needs = 'needs Java 25, Maven 3.10 and the libraries of the page, which .ci/install fetches';
   if (!['javac', 'mvn'].every(isInstalled)) context.skip(needs);
   // A test fetches nothing.
   const maven = new TerminalCommand(`${command} --offline`, cwd, process.env);

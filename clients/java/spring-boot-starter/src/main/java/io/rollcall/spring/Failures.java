@@ -81,9 +81,9 @@ final class Failures {
 
   /** Spring's timeout for the JDK's client closes the stream, and leaves no other trace. */
   static boolean isClosedByTimeout(Throwable error) {
-    Throwable cause = error.getCause();
     return "closed".equals(error.getMessage())
-        && (cause == null || "subscription cancelled".equals(cause.getMessage()));
+        && (error.getCause() == null
+            || causes(error).map(Throwable::getMessage).anyMatch("subscription cancelled"::equals));
   }
 
   private static boolean isConnectTimeout(Throwable cause) {
