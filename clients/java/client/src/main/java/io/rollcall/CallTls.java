@@ -101,7 +101,7 @@ public final class CallTls {
 
   void retire() {
     synchronized (this) {
-      // Java 17 cannot close an HttpClient, but does so itself once it is unreachable.
+      // A shutdown would fail the calls that still hold a client. It ends once it is unreachable.
       clients.clear();
     }
     retired.complete(null);

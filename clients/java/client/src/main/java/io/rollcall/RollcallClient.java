@@ -41,6 +41,7 @@ public final class RollcallClient implements AutoCloseable {
   private final Set<Session> sessions = ConcurrentHashMap.newKeySet();
   private final Set<Settings<?>> watches = ConcurrentHashMap.newKeySet();
   private final Semaphore streams = new Semaphore(MAX_STREAMS);
+  private final OpenCalls calls = new OpenCalls();
   private final Object closing = new Object();
   private boolean closed;
   private HttpClient http;
@@ -89,7 +90,10 @@ public final class RollcallClient implements AutoCloseable {
    */
   public synchronized HttpClient httpClient() {
     if (http == null) {
-      http = httpClient(ServiceHttpClient.defaultDelegate(context.loop()::offload), Query::of);
+      HttpClient delegate = ServiceHttpClient.defaultDelegate(context.loop()::offload);
+      // Its close() would wait for bodies that the program has not read.
+      calls.whenDrained(delegate::shutdown);
+      http = httpClient(delegate, Query::of);
     }
     return http;
   }
@@ -118,7 +122,7 @@ public final class RollcallClient implements AutoCloseable {
   /** Like {@link #httpClient(HttpClient, Function)}, with other names for TLS and {@code Host}. */
   public HttpClient httpClient(
       HttpClient delegate, Function<String, Query> queryOfHost, HttpOptions options) {
-    return new ServiceHttpClient(delegate, resolvers, queryOfHost, options);
+    return new ServiceHttpClient(delegate, resolvers, calls, queryOfHost, options);
   }
 
   /** Returns the builder of a gRPC channel to {@code rollcall://[NAMESPACE]/SERVICE[?tag=TAG]}. */
@@ -288,10 +292,7 @@ public final class RollcallClient implements AutoCloseable {
       CompletableFuture.runAsync(context.members()::close, context.loop()).join();
       context.cache().flush();
       context.loop().close();
-      synchronized (this) {
-        // Java 17 cannot close an HttpClient, but ends its thread once it is unreachable.
-        http = null;
-      }
+      calls.close();
     }
   }
 

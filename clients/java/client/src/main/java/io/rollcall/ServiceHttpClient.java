@@ -18,16 +18,19 @@ import java.util.function.Function;
 /** Sends each request to an instance of the service that its host names. */
 final class ServiceHttpClient extends WrappingClient {
   private final Resolvers resolvers;
+  private final OpenCalls calls;
   private final Function<String, HttpService> serviceOfHost;
   private final Map<String, HttpService> services = new ConcurrentHashMap<>();
 
   ServiceHttpClient(
       HttpClient delegate,
       Resolvers resolvers,
+      OpenCalls calls,
       Function<String, Query> queryOfHost,
       HttpOptions options) {
     super(delegate);
     this.resolvers = resolvers;
+    this.calls = calls;
     serviceOfHost =
         host ->
             new HttpService(delegate, queryOfHost.apply(host.toLowerCase(Locale.ROOT)), options);
@@ -46,14 +49,29 @@ final class ServiceHttpClient extends WrappingClient {
   public <T> HttpResponse<T> send(HttpRequest request, BodyHandler<T> handler)
       throws IOException, InterruptedException {
     HttpService service = serviceOf(request);
-    return new HttpCall<>(service, request, handler).send(pick(service, request));
+    var call = new HttpCall<>(service, request, handler);
+    calls.begin();
+    try {
+      return call.send(pick(service, request));
+    } finally {
+      calls.end();
+    }
   }
 
   @Override
   public <T> CompletableFuture<HttpResponse<T>> sendAsync(
       HttpRequest request, BodyHandler<T> handler, PushPromiseHandler<T> pushes) {
     HttpService service = serviceOf(request);
-    return new HttpCall<>(service, request, handler).sendAsync(pick(service, request), pushes);
+    var call = new HttpCall<>(service, request, handler);
+    calls.begin();
+    try {
+      var response = call.sendAsync(pick(service, request), pushes);
+      response.whenComplete((_, _) -> calls.end());
+      return response;
+    } catch (RuntimeException e) {
+      calls.end();
+      throw e;
+    }
   }
 
   private HttpService serviceOf(HttpRequest request) {
