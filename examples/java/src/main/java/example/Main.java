@@ -24,7 +24,7 @@ public class Main {
     var client = RollcallClient.create();
     var greeting = client.settings("shop/", values -> values.getOrDefault("greeting", "hello"));
     var server = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
-    server.setExecutor(Executors.newCachedThreadPool());
+    server.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
     server.createContext(
         "/",
         exchange -> {

@@ -325,7 +325,7 @@ final class Balancer {
   /** An avoided target returns slowly, so that few calls are at risk if it still fails. */
   private static double weight(Node node, long now) {
     double grown = ((double) now - node.health.avoidedUntil) / SLOW_START_MS;
-    return node.share() * Math.min(1, Math.max(SLOW_START_SHARE, grown));
+    return node.share() * Math.clamp(grown, SLOW_START_SHARE, 1);
   }
 
   private static long countCalled(List<Node> some) {

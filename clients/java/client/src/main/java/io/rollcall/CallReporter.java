@@ -140,8 +140,7 @@ final class CallReporter {
               long nextMs = error == null ? response.getNextMs() : 0;
               context
                   .loop()
-                  .after(
-                      Math.max(MIN_INTERVAL_MS, Math.min(MAX_INTERVAL_MS, nextMs)), this::report);
+                  .after(Math.clamp(nextMs, MIN_INTERVAL_MS, MAX_INTERVAL_MS), this::report);
             });
   }
 }

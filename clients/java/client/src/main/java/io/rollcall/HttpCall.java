@@ -136,8 +136,7 @@ final class HttpCall<T> {
             request,
             new URI(scheme + "://" + pick.authority() + uri.getRawPath() + query)
                 .parseServerAuthority(),
-            timeLeft()
-                .map(left -> left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left),
+            timeLeft().map(left -> left.isPositive() ? left : Duration.ofMillis(1)),
             request.version());
       } catch (URISyntaxException e) {
         throw new ConnectException("Java cannot call the address " + pick.authority());
@@ -225,7 +224,7 @@ final class HttpCall<T> {
                   pick.authority(),
                   pick.tls().get().identity(),
                   cause.getMessage());
-      return (E) new SSLHandshakeException(message).initCause(cause);
+      return (E) new SSLHandshakeException(message, cause);
     }
 
     void sendAsync(PushPromiseHandler<T> pushes, CompletableFuture<HttpResponse<T>> result) {

@@ -31,7 +31,7 @@ final class SettingsCache {
 
   /** Passes a valid file to the consumer, on the loop. */
   void read(Consumer<ListConfigResponse> consumer) {
-    cache.read(files.get(0), files.get(files.size() - 1), ListConfigResponse.parser(), consumer);
+    cache.read(files.getFirst(), files.getLast(), ListConfigResponse.parser(), consumer);
   }
 
   void save(ListConfigResponse latest) {

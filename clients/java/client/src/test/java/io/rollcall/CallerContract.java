@@ -174,7 +174,7 @@ public abstract class CallerContract {
             Identities.redirect(peer, "/end"),
             Identities.redirect(outside, Identities.redirect(own, "/end")))) {
       assertEquals("front", call(caller, method, web, path), path);
-      assertEquals(end, identities.arrivals.get(identities.arrivals.size() - 1));
+      assertEquals(end, identities.arrivals.getLast());
     }
     identities.arrivals.clear();
     String path = Identities.redirect(outside, Identities.redirect(impostor, "/end"));

@@ -162,7 +162,7 @@ class GrpcIdentityTest extends IdentityFixture {
 
   private ManagedChannel open(ManagedChannelBuilder<?> builder) {
     channels.add(builder.build());
-    return channels.get(channels.size() - 1);
+    return channels.getLast();
   }
 
   /** Responds to the next call, and returns its caller. */

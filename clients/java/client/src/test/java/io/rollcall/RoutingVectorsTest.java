@@ -140,12 +140,12 @@ class RoutingVectorsTest {
     for (int i = 0; i < picked.size(); i++) {
       end(picked.get(i), step.ends.get(Math.min(i, step.ends.size() - 1)));
     }
-    Optional<Pick> last = Optional.of(picked.get(picked.size() - 1));
+    Optional<Pick> last = Optional.of(picked.getLast());
     for (List<String> allowed : requireNonNullElse(step.retries, List.<List<String>>of())) {
       last = last.flatMap(Pick::retry);
       var address = last.map(RoutingVectorsTest::addressOf);
       assertTrue(address.map(allowed::contains).orElse(allowed.isEmpty()), "retried at " + address);
-      last.ifPresent(pick -> end(pick, step.ends.get(step.ends.size() - 1)));
+      last.ifPresent(pick -> end(pick, step.ends.getLast()));
     }
   }
 

@@ -96,7 +96,7 @@ class AotTest {
   }
 
   private ScriptedCall<SessionRequest, SessionResponse> lastSession() {
-    return sessions.get(sessions.size() - 1);
+    return sessions.getLast();
   }
 
   /** Also serves the streams that reopen on a slow machine. */

@@ -219,7 +219,7 @@ class SecureMvcTest extends CallerContract {
             .properties(springProperties())
             .properties(properties)
             .run());
-    return contexts.get(contexts.size() - 1);
+    return contexts.getLast();
   }
 
   private static Sender feign(ConfigurableApplicationContext context) {

@@ -28,7 +28,7 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
   private final RollcallDiscoveryClient discovery;
   private final LoadBalancerClientFactory factory;
   private final ApplicationContext application;
-  private final ThreadLocal<Boolean> creatingBalancer = new ThreadLocal<>();
+  private final ScopedValue<Boolean> creatingBalancer = ScopedValue.newInstance();
   private final Map<String, BooleanSupplier> onlyRollcall = new ConcurrentHashMap<>();
 
   RetryingLoadBalancerClient(
@@ -120,7 +120,7 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
   private boolean usesOnlyRollcall(String serviceId) {
     BooleanSupplier known = onlyRollcall.get(serviceId);
     if (known == null) {
-      if (creatingBalancer.get() != null) {
+      if (creatingBalancer.isBound()) {
         return true;
       }
       known = inspectBalancer(serviceId);
@@ -136,14 +136,11 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     if (BalancerConfiguration.isDefault(application, factory, serviceId)) {
       return () -> true;
     }
-    creatingBalancer.set(true);
-    try {
-      return factory.getInstance(serviceId) instanceof RollcallLoadBalancer balancer
-          ? balancer::usesOnlyRollcall
-          : () -> false;
-    } finally {
-      creatingBalancer.remove();
-    }
+    var created =
+        ScopedValue.where(creatingBalancer, true).call(() -> factory.getInstance(serviceId));
+    return created instanceof RollcallLoadBalancer balancer
+        ? balancer::usesOnlyRollcall
+        : () -> false;
   }
 
   private Pick firstPick(String serviceId, boolean secure) throws IOException {

@@ -17,15 +17,10 @@ final class SecureCall {
   static final String ATTRIBUTE = SecureCall.class.getName();
 
   /** For the clients that pass no attributes to the load balancer. */
-  private static final ThreadLocal<SecureCall> BLOCKING = new ThreadLocal<>();
+  private static final ScopedValue<SecureCall> BLOCKING = ScopedValue.newInstance();
 
   private final String service;
   private volatile Choice choice;
-
-  /** Work that may throw what its client's interface does. */
-  interface Step<T, E extends Exception> {
-    T run() throws E;
-  }
 
   private record Choice(ServiceInstance instance, CallTls tls) {}
 
@@ -35,7 +30,7 @@ final class SecureCall {
 
   static Optional<SecureCall> of(Request<?> request, String service) {
     return Optional.ofNullable(
-            attributesOf(request).get(ATTRIBUTE) instanceof SecureCall call ? call : BLOCKING.get())
+            attributesOf(request).get(ATTRIBUTE) instanceof SecureCall call ? call : onThisThread())
         .filter(call -> service.equalsIgnoreCase(call.service));
   }
 
@@ -49,18 +44,13 @@ final class SecureCall {
   }
 
   static SecureCall onThisThread() {
-    return BLOCKING.get();
+    return BLOCKING.isBound() ? BLOCKING.get() : null;
   }
 
   /** With null, the calls that a transport or an interceptor makes get no promise of this one. */
-  static <T, E extends Exception> T during(SecureCall call, Step<T, E> step) throws E {
-    SecureCall outer = BLOCKING.get();
-    BLOCKING.set(call);
-    try {
-      return step.run();
-    } finally {
-      BLOCKING.set(outer);
-    }
+  static <T, E extends Exception> T during(SecureCall call, ScopedValue.CallableOp<T, E> step)
+      throws E {
+    return ScopedValue.where(BLOCKING, call).call(step);
   }
 
   String service() {
