@@ -21,7 +21,7 @@ it.each(versionsOf('npm'))(
     const cwd = new Scratch().path;
     const [tools, prefix] = [join(cwd, 'tools'), join(cwd, 'global')];
     const install = ['install', '--no-audit', '--no-fund', '--prefix'];
-    await run('npm', [...install, tools, `npm@${version}`, `node@${versionsOf('node').at(1)}`], { cwd });
+    await run('npm', [...install, tools, `npm@${version}`, `node@${versionsOf('node').at(-1)}`], { cwd });
     // npm starts `npm` from the PATH in the clone.
     const env = { ...process.env, PATH: [join(tools, 'node_modules/.bin'), process.env['PATH']].join(delimiter) };
     await run('npm', [...install, prefix, '--global', '--allow-git=root', `git+file://${root}`], { cwd, env });
