@@ -30,7 +30,7 @@ export async function addBaseImages(sandbox: Sandbox, onHost: (script: string) =
     chmod 1777 base/tmp
     programs="${process.execPath} $(for each in env sh mkdir chown ln rm wget; do which $each; done)"
     cp -L $programs base/bin/
-    cp -L --parents /usr/bin/env $(ldd $programs | grep -o '/[^ ]*\\.so[^ ]*' | sort -u) base/
+    cp -L --parents /etc/ld.so.cache /usr/bin/env $(ldd $programs | grep -o '/[^ ]*\\.so[^ ]*' | sort -u) base/
     cp -L --parents $(ldconfig -p | grep -oE '/[^ ]*/lib(rt|dl|pthread)\\.so\\.[0-9]$') base/
     printf %s ${quoted(npm)} > base/bin/npm
     chmod +x base/bin/npm

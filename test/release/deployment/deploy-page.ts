@@ -64,7 +64,7 @@ async function buildImage({ executable, sandbox }: Cluster): Promise<string> {
   const [, base] = block('FROM ').split(/\s/);
   const node = process.execPath;
   await sandbox.outputOf(`${docker}
-    tar -chf - ${node} $({ ldd ${node}; ldd ${executable}; } | grep -o '/[^ ]*' | sort -u) |
+    tar -chf - /etc/ld.so.cache ${node} $({ ldd ${node}; ldd ${executable}; } | grep -o '/[^ ]*' | sort -u) |
       docker import --change 'ENV PATH=/usr/local/bin:${dirname(node)}' - ${base}`);
   await sandbox.outputOf(`${docker}export DOCKER_BUILDKIT=0
     mkdir image

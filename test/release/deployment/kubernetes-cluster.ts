@@ -130,7 +130,7 @@ export function writing(file: string, value: unknown): string {
  * @param guests Programs of which it has only the libraries.
  */
 export const makingImage = (file: string, tag: string, programs: string, guests = ''): string => `
-  tar -chf layer.tar ${programs} $(for program in ${programs} ${guests}; do ldd $program; done | grep -o '/[^ ]*' | sort -u)
+  tar -chf layer.tar /etc/ld.so.cache ${programs} $(for program in ${programs} ${guests}; do ldd $program; done | grep -o '/[^ ]*' | sort -u)
   printf '{"architecture":"amd64","os":"linux","config":{"Entrypoint":["/usr/bin/sleep","infinity"]},
     "rootfs":{"type":"layers","diff_ids":["sha256:%.64s"]}}' "$(sha256sum layer.tar)" > config.json
   echo '[{"Config":"config.json","RepoTags":["${tag}"],"Layers":["layer.tar"]}]' > manifest.json
