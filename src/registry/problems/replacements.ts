@@ -40,11 +40,11 @@ export function unreplaced(
     .filter(({ leftMs }) => leftMs >= firstLossMs)
     .sort((a, b) => a.leftMs - b.leftMs);
   const later = [...open].sort((a, b) => replaceableFromMs(b) - replaceableFromMs(a));
-  /** In the order of their times. */
+  /** By time, then by host, so that all services agree on which of two hosts was replaced. */
   const waiting: Recorded<Loss>[] = [];
   for (const life of lives) {
     for (let next = later.at(-1); next && replaceableFromMs(next) <= life.startMs; next = later.at(-1))
-      waiting.splice(countUntil(waiting, next.atMs), 0, ...later.splice(-1));
+      waiting.splice(countUntil(waiting, next.atMs, next.host), 0, ...later.splice(-1));
     const vacancy = vacancies.findIndex((each) => succeeds(life, each));
     if (vacancy >= 0) vacancies.splice(vacancy, 1);
     else waiting.splice(nearest(waiting, life), 1);
@@ -52,11 +52,12 @@ export function unreplaced(
   return [...waiting, ...later];
 }
 
-function countUntil(sorted: readonly Recorded<Loss>[], ms: number): number {
+function countUntil(sorted: readonly Recorded<Loss>[], ms: number, host?: string): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((sorted[middle]?.atMs ?? 0) <= ms) low = middle + 1;
+    const { atMs = 0, host: own = '' } = sorted[middle] ?? {};
+    if (atMs < ms || (atMs === ms && (host === undefined || own <= host))) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -72,3 +72,13 @@ it('a deployment stays a replacement after its version has left, and a scale-dow
     unreplaced(losses, [{ version: 'v1', startMs: startMs + 5_000 }], { losses, departures, returns: [] }),
   ).toEqual([]);
 });
+
+it('chooses the same of two hosts that were lost at once, whichever had registered first', () => {
+  const left = (...hosts: string[]) => {
+    const lost = { target: 'default/web', atMs: startMs, crash: '', version: '', zone: '' };
+    const losses = hosts.map((host, i) => ({ ...lost, instance: host, host, createdMs: startMs - 20_000 + i }));
+    const starts = [{ startMs: startMs + 60_000, version: '' }];
+    return unreplaced(losses, starts, { losses, departures: [], returns: [] }).map(({ host }) => host);
+  };
+  expect([left('a', 'b'), left('b', 'a')]).toEqual([['a'], ['a']]);
+});
