@@ -18,6 +18,7 @@ const groups = [...new Set(rateRows.map(({ group }) => group)), 'memory', 'servi
 const help = `Usage: npm run bench -- [cluster] [options]    (after npm run build; needs Linux and Go 1.27)
 
   --peer etcd     measures three members of etcd too, in alternating rounds
+  --baseline DIR  the same with the members of another built checkout, in place of etcd
   --quick         2 rounds of 0.7 s; one round for rows that need a filled cluster
   --rows A,B      only these: ${groups.join(', ')};
                   sessions includes the latency of a write;
@@ -42,6 +43,7 @@ A restart is timed from the signal.
 const { values } = readOptions({
   options: {
     peer: { type: 'string' },
+    baseline: { type: 'string' },
     quick: { type: 'boolean', default: false },
     rows: { type: 'string', default: groups.join(',') },
     million: { type: 'boolean', default: false },
@@ -66,7 +68,12 @@ for (const name of chosen)
 if (values.peer !== undefined && values.peer !== 'etcd') exitWithError(`--peer is "${values.peer}", expected etcd`);
 if (spawnSync('go', ['version']).status !== 0) exitWithError('go is not installed');
 if (values.peer !== undefined && spawnSync('etcd', ['--version']).status !== 0) exitWithError('etcd is not installed');
-const stores = values.peer === undefined ? ['Rollcall'] : ['Rollcall', values.peer];
+if (values.peer !== undefined && values.baseline !== undefined) exitWithError('give either --peer or --baseline');
+const launchers: Record<string, string | undefined> = {
+  Rollcall: values.executable,
+  ...(values.baseline !== undefined && { baseline: join(values.baseline, 'dist/cli/launcher.cjs') }),
+};
+const stores = [...Object.keys(launchers), ...(values.peer === undefined ? [] : [values.peer])];
 const configuration = readSettings();
 
 function readSettings(): string {
@@ -80,11 +87,12 @@ function readSettings(): string {
 async function clusterOf(store: string, directory: string): Promise<MeasuredCluster> {
   const members = await planMembers(3);
   if (store === 'etcd') return new EtcdCluster(directory, members);
+  const launcher = launchers[store];
   const cluster: Cluster = new Cluster({
     directory,
     members,
     configuration,
-    ...(values.executable !== undefined && { launcher: resolve(values.executable) }),
+    ...(launcher !== undefined && { launcher: resolve(launcher) }),
     // The client would wait for minutes for a member that has refused its configuration.
     onExit: (id, code) => {
       if (code !== null && code !== 0)
@@ -102,15 +110,19 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 }
 
 const samples: Sample[] = [];
-const options: RoundOptions = {
-  program: buildClient(home),
-  measuredMs,
-  restMs: values.quick ? 3_000 : 10_000,
-  onSample: (sample) => {
-    samples.push(sample);
-    process.stderr.write(`${sample.store}: ${sample.row}: ${figure(sample.value)} ${sample.unit}\n`);
-  },
-};
+const program = buildClient(home);
+
+function optionsOf(store: string): RoundOptions {
+  return {
+    program,
+    measuredMs,
+    restMs: values.quick ? 3_000 : 10_000,
+    onSample: (sample) => {
+      samples.push({ ...sample, store });
+      process.stderr.write(`${store}: ${sample.row}: ${figure(sample.value)} ${sample.unit}\n`);
+    },
+  };
+}
 
 /** Only one cluster runs at a time, and the stores take turns at being first. */
 async function alternate(count: number, measure: (round: BenchRound) => Promise<void>): Promise<void> {
@@ -119,7 +131,7 @@ async function alternate(count: number, measure: (round: BenchRound) => Promise<
       const directory = join(home, store);
       const cluster = await clusterOf(store, directory);
       try {
-        await measure(new BenchRound(cluster, options));
+        await measure(new BenchRound(cluster, optionsOf(store)));
       } finally {
         // Nobody needs the data again, and a clean stop takes seconds.
         await Promise.all([...cluster.addresses.keys()].map((id) => cluster.kill(id, 'SIGKILL')));

@@ -11,7 +11,7 @@ export interface RoundOptions {
   readonly measuredMs: number;
   /** How long members rest before their memory is read. */
   readonly restMs: number;
-  readonly onSample: (sample: Sample) => void;
+  readonly onSample: (sample: Omit<Sample, 'store'>) => void;
 }
 
 export interface RateRow {
@@ -172,6 +172,6 @@ export class BenchRound {
   }
 
   #report(row: string, figures: Omit<Sample, 'row' | 'store'>): void {
-    this.#options.onSample({ row, store: this.#cluster.name, ...figures });
+    this.#options.onSample({ row, ...figures });
   }
 }
