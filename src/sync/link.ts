@@ -1,18 +1,17 @@
-import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../base/clock.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { RollcallClient } from '../client/client.ts';
 import { pause } from '../client/connection/backoff.ts';
 import { linkSignals } from '../client/linked-signal.ts';
-import type { ListedLock, Lock } from '../client/locks/lock-types.ts';
+import type { Lock } from '../client/locks/lock-types.ts';
 import type { Logger } from '../daemon/telemetry/logger.ts';
 import type { RegistryConfig } from './config.ts';
 import type { Copy } from './connector.ts';
 import { copyLeaseOf } from './copy-lease.ts';
 import { Mirror, type SyncDirection } from './mirror.ts';
 import { Owner } from './owner.ts';
-import { withEngine } from './registries/docker/docker-api.ts';
+import { RegistryLock } from './registry-lock.ts';
 import { problemOf } from './source-reader.ts';
 import {
   type Direction,
@@ -39,8 +38,6 @@ export interface LinkOptions {
   readonly onChanged: (direction: Direction, written: number, removed: number) => void;
 }
 
-type IsAbandoned = (held: ListedLock) => boolean;
-
 export const linkTimes = {
   /** The maximum delay before a status change is written. */
   lookMs: 1_000,
@@ -52,48 +49,23 @@ export const linkTimes = {
 
 /** The maximum number of copies listed per log line. */
 const namedMax = 10;
-const engineIdUnits = 18;
 
 /** Whether the copies have addresses in Docker's networks, instead of published ports. */
 export function hasNetworkAddresses({ hostAddress, kind }: RegistryConfig): boolean {
   return kind === 'docker' && hostAddress === '';
 }
 
-function holderName(): string {
-  return `${hostname()}, process ${process.pid}`;
-}
-
-/** Equal for all syncs of one engine, also in a recreated container. Empty if the engine does not say. */
-async function engineName(config: RegistryConfig, signal: AbortSignal): Promise<string> {
-  const info = await withEngine(config, (api) => api.ping(signal).then(() => api.info(signal))).catch(() => undefined);
-  return info?.ID ? `the engine ${info.ID.slice(0, engineIdUnits)} at ${info.Name}` : '';
-}
-
-/** Ensures that only one process syncs a registry. @param waitMs Default: no limit. */
-export function lockRegistry(
-  client: RollcallClient,
-  name: string,
-  signal: AbortSignal,
-  waitMs?: number,
-  holder: string = holderName(),
-): Promise<Lock> {
-  return client.lock(name, {
-    namespace: syncNamespace,
-    reason: holder,
-    signal,
-    waitMs,
-  });
-}
-
 /** Syncs one registry while this process holds the lock, and otherwise waits for the lock. */
 export class Link {
   readonly #options: LinkOptions;
+  readonly #lock: RegistryLock;
   #mirrors: readonly Mirror[] = [];
   #takesOver: boolean;
   #problem = '';
 
   constructor(options: LinkOptions) {
     this.#options = options;
+    this.#lock = new RegistryLock(options.client, options.config);
     this.#takesOver = options.takesOver;
   }
 
@@ -113,24 +85,14 @@ export class Link {
 
   /** Resolves when the signal is aborted. The copies stay. */
   async run(signal: AbortSignal): Promise<void> {
-    const { client, clock, config, logger } = this.#options;
+    const { clock, logger } = this.#options;
     logger.info({}, 'waiting for the sync lock of this registry');
-    const isDocker = config.kind === 'docker';
-    const holder = (isDocker && (await engineName(config, signal))) || holderName();
-    // The newest sync of an engine takes the lock, since the holder is most likely dead. Waiting for that would keep
-    // outdated addresses callable. If the holder still runs, it waits for the lock again.
-    let isAbandoned: IsAbandoned | undefined = isDocker ? (held) => held.holder.reason === holder : undefined;
     while (!signal.aborted) {
       let lock: Lock | undefined;
       try {
-        if (isAbandoned !== undefined) await this.#release(isAbandoned, signal);
-        isAbandoned = undefined;
-        lock = await lockRegistry(client, this.name, signal, undefined, holder);
-        const { fence } = lock;
-        // A member that was down restores a lock that this process has given up meanwhile.
-        if (isDocker) isAbandoned = (held) => held.fence === fence;
+        lock = await this.#lock.acquire(signal);
         const ended = linkSignals(signal, lock.lost);
-        await this.#work(lock, ended.signal).finally(ended.unlink);
+        await this.#work(ended.signal).finally(ended.unlink);
         if (!signal.aborted) logger.warn({}, 'lost the sync lock; waiting to reacquire it');
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
@@ -142,15 +104,7 @@ export class Link {
     }
   }
 
-  async #release(isAbandoned: IsAbandoned, signal: AbortSignal): Promise<void> {
-    const { client } = this.#options;
-    const { locks } = await client.listLocks({ namespace: syncNamespace, prefix: this.name, signal });
-    const held = locks.find((each) => each.name === this.name);
-    if (held === undefined || !isAbandoned(held)) return;
-    await client.revokeLease({ leaseId: held.holder.leaseId, reason: 'the sync has restarted', signal });
-  }
-
-  async #work(lock: Lock, signal: AbortSignal): Promise<void> {
+  async #work(signal: AbortSignal): Promise<void> {
     const { client, clock, config, logger, stopping } = this.#options;
     const { entry, header } = await client.config.get(this.name, { namespace: syncNamespace, signal });
     const before = statusIn(this.name, entry?.text ?? '')?.directions ?? [];
@@ -159,7 +113,7 @@ export class Link {
     const owner = new Owner(header.clusterId, this.#takesOver);
     const onMemberStop = async (): Promise<void> => {
       logger.info({}, 'the member stops; withdrawing the containers until it is back');
-      await Promise.all([this.#withdraw(byDirection, lock), pause(clock, linkTimes.memberStopMs, signal)]);
+      await Promise.all([this.#withdraw(byDirection), pause(clock, linkTimes.memberStopMs, signal)]);
     };
     this.#mirrors = directions.flatMap((direction) => {
       const syncDirection: SyncDirection = byDirection[direction];
@@ -182,7 +136,7 @@ export class Link {
     logger.info({ kind: config.kind, url: config.url }, 'syncing this registry');
     try {
       await Promise.all([...this.#mirrors.map((mirror) => mirror.run(signal)), this.#report(byDirection, signal)]);
-      if (stopping?.aborted && hasNetworkAddresses(config)) await this.#withdraw(byDirection, lock);
+      if (stopping?.aborted && hasNetworkAddresses(config)) await this.#withdraw(byDirection);
     } finally {
       this.#takesOver = owner.takesOver;
       this.#mirrors = [];
@@ -191,15 +145,11 @@ export class Link {
   }
 
   /** Without a sync and a member, no caller would learn when Docker gives an address to another container. */
-  async #withdraw(directions: SyncDirections, { fence }: Lock): Promise<void> {
-    const { client, logger } = this.#options;
+  async #withdraw(directions: SyncDirections): Promise<void> {
     try {
-      // A successor may just have taken the lock, and the copies with it.
-      const { locks } = await client.listLocks({ namespace: syncNamespace, prefix: this.name });
-      if (locks.some((each) => each.name === this.name && each.fence === fence))
-        await directions.import.target.drainAll();
+      if (await this.#lock.isHeld()) await directions.import.target.drainAll();
     } catch (error) {
-      logger.warn({ problem: problemOf(error) }, 'could not withdraw the containers');
+      this.#options.logger.warn({ problem: problemOf(error) }, 'could not withdraw the containers');
     }
   }
 

@@ -5,7 +5,7 @@ import type { RollcallClient } from '../client/client.ts';
 import type { RegistryConfig } from './config.ts';
 import { type Copy, SyncError, type Target } from './connector.ts';
 import { Differences, stuckText } from './differences.ts';
-import { lockRegistry } from './link.ts';
+import { tryRegistryLock } from './registry-lock.ts';
 import type { SyncDirection } from './mirror.ts';
 import { Owner } from './owner.ts';
 import { type Direction, directions, type LeftOut, statusIn, syncNamespace } from '../domain/sync-status.ts';
@@ -110,7 +110,7 @@ async function withDirections<Result>(
   { client, config, isDryRun, signal, takesOver }: OnceOptions,
   use: (directions: SyncDirections, owner: Owner, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  const lock = isDryRun ? undefined : await lockRegistry(client, config.name, signal, 0);
+  const lock = isDryRun ? undefined : await tryRegistryLock(client, config.name, signal);
   let byDirection: SyncDirections | undefined;
   try {
     const { clusterId: cluster } = await client.status({ signal });
