@@ -15,7 +15,12 @@ const registering: readonly string[] = ['register', 'run'];
 export interface Readings {
   readonly args: readonly string[];
   /** The arguments if a name of two parts is SERVICE/ID, and the other meaning of that name. */
-  readonly asInstance?: { readonly args: readonly string[]; readonly namespace: string; readonly service: string };
+  readonly asInstance?: {
+    readonly command: Command;
+    readonly args: readonly string[];
+    readonly first: string;
+    readonly second: string;
+  };
 }
 
 /** For names that -A lists, where a slash could have another meaning. `readNames` consumes the option if it fits. */
@@ -52,14 +57,15 @@ export function readNames(command: Command, args: readonly string[], at: number)
     (namespace ?? first) === first ? args.toSpliced(at, 1, second, '--namespace', first, ...more) : args;
   if (third !== undefined) return { args: takesId ? inNamespace(`--id=${third}`) : args };
   if (!takesId || registering.includes(command.name())) return { args: inNamespace() };
-  const asInstance = { args: args.toSpliced(at, 1, first, `--id=${second}`), namespace: first, service: second };
+  const asInstance = { command, args: args.toSpliced(at, 1, first, `--id=${second}`), first, second };
   return { args: inNamespace(), asInstance };
 }
 
 /**
- * Only the cluster can tell SERVICE/ID from NAMESPACE/SERVICE. The latter wins if both exist, or if this fails.
+ * Only the cluster can tell SERVICE/ID from NAMESPACE/SERVICE. The latter wins if both exist, or if this fails. The
+ * reads are stale, since some of these commands work without a leader.
  *
- * @param program A silent one, which only parses the options.
+ * @param program The one that the readings came from. It must be silent and disposable: this replaces an action.
  */
 export async function chosenReading(
   { args, asInstance }: Readings,
@@ -67,16 +73,15 @@ export async function chosenReading(
   io: CliIo,
 ): Promise<readonly string[]> {
   if (asInstance === undefined) return args;
-  const { namespace, service } = asInstance;
+  const { command, first, second } = asInstance;
   let isInstance = false;
-  program.hook('preAction', async (_, action) => {
-    const context = contextOf(action, io);
+  command.action(async () => {
+    const context = contextOf(command, io);
     isInstance = await withClient(
       context,
       async (client) =>
-        (await isKnown(client, context.namespace, namespace)) && !(await isKnown(client, namespace, service)),
+        (await isKnown(client, context.namespace, first, 'stale')) && !(await isKnown(client, first, second, 'stale')),
     );
-    throw new Error('the action must not run');
   });
   await program.parseAsync(asInstance.args, { from: 'user' }).catch(() => undefined);
   return isInstance ? asInstance.args : args;

@@ -36,6 +36,14 @@ it('accepts SERVICE/ID, unless a namespace has a service of that name', async ()
   expect(JSON.parse(await own.must('resolve web -o json'))).toMatchObject({ endpoints: [{ id: 'b' }] });
 });
 
+it('accepts SERVICE/ID without a leader', async () => {
+  const own = await startCluster({ size: 2 });
+  await own.must('register web --id a --endpoint main=http://127.0.0.1:1 --persistent');
+  await own.converged();
+  await own.kill('b', 'SIGTERM');
+  expect(await own.must('explain web/a --stale')).toMatch(/^a /m);
+});
+
 describe('--all-namespaces', () => {
   it('prints names of services that other commands accept', async () => {
     const names = (await run('services -A -o name')).trim().split('\n');
