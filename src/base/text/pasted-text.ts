@@ -5,13 +5,10 @@ const atEdge = new RegExp(`^${oddSpace}|${oddSpace}$|${oddSpace}#`);
 const behindMark = new RegExp(`^-${oddSpace}|:${oddSpace}`);
 /** Matches the positions where YAML expects whitespace. */
 const inLine = new RegExp(`^[ \\t-]*${oddSpace}|[:,{[][ \\t]*${oddSpace}|${oddSpace}[ \\t]*(?:#|$)`);
-const curlyQuotes = /^[“”„‘’].*[“”‘’]$/s;
 
 /** Describes a paste error in an unquoted scalar, if any. @param isValue Whether it is a value in a map. */
 export function pastedMistake(text: string, isValue: boolean): string | undefined {
-  if (atEdge.test(text) || (!isValue && behindMark.test(text))) return oddSpaceIn(text);
-  if (!curlyQuotes.test(text)) return undefined;
-  return `has the quotes ${text.slice(0, 1)}${text.slice(-1)}, which belong to the text; write straight ones: "..."`;
+  return atEdge.test(text) || (!isValue && behindMark.test(text)) ? oddSpaceIn(text) : undefined;
 }
 
 /** Finds paste errors in invalid YAML: code fences, and special spaces where YAML needs a normal one. */

@@ -53,7 +53,6 @@ describe('YAML', () => {
     ['zone: a\u00a0\n', /^f:1: has a no-break space/],
     ['zone: a\u00a0# b\n', /^f:1: has a no-break space/],
     ['a: 1\n\ufeffb: 2\n', /^f:2: has a special space \(U\+FEFF\)/],
-    ['zone: “eu 1”\n', /^f:1: has the quotes “”, which belong to the text; write straight ones: "\.\.\."$/],
     ['a: 1\nzone: !env ZONE\n', /^f:2: a word after "!" is not a supported tag; write the value itself, in quotes$/],
     ['at: !!timestamp 2020-01-01\n', /^f:1: !!timestamp is not a supported tag/],
     ['a: *b\nb: &b 1\n', /^f:1: an alias .* has no anchor/],
@@ -70,7 +69,7 @@ describe('YAML', () => {
     expect(problemsIn('['.repeat(100_000))[0]).toMatch(/^f:1: is nested too deeply; write fewer levels$/);
   });
 
-  it.each(['a: 10\u00a0000\n', 'a: "x\u00a0"\n', 'a: |\n  \u00a0x\n', 'a: Preis:\u00a05\n', 'a: the “best” one\n'])(
+  it.each(['a: 10\u00a0000\n', 'a: "x\u00a0"\n', 'a: |\n  \u00a0x\n', 'a: Preis:\u00a05\n', 'a: “best”\n'])(
     'leaves %j as it is',
     (text) => {
       expect(problemsIn(text)).toEqual([]);

@@ -201,7 +201,6 @@ describe('keys in .env', () => {
     ['A="x" y', /has text after the closing "/],
     ['A="x', /has no other " at its end/],
     [`A='it\\'s'`, /has text after the closing '/],
-    ['A=“x”', /has the quotes “”/],
     ['A=`x`', /has backticks/],
     ['A', /is not an assignment/],
     ['A: 1', /is not an assignment/],
