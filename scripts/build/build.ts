@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { build, type Metafile, type Plugin } from 'esbuild';
 import { hasCache, programFrame } from '../../src/base/system-program.ts';
+import { asciiOnly } from './ascii-only.ts';
 import { buildClient } from './build-client.ts';
 import { buildPage } from './build-page.ts';
 import { lateModules } from './late-modules.ts';
@@ -79,7 +80,7 @@ async function bundle(): Promise<readonly Metafile[]> {
       supported: { 'dynamic-import': false },
       // classic-level looks for its native library next to its own modules.
       external: ['classic-level', ...installed],
-      plugins,
+      plugins: [...plugins, asciiOnly],
       define: {
         'import.meta.dirname': '__dirname',
         'import.meta.filename': '__filename',

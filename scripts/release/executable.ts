@@ -9,6 +9,7 @@ import type protobuf from 'protobufjs';
 import { executableRoot } from '../../src/base/system-files.ts';
 import { packAsset, packOf, writePackOffset } from '../../src/base/system-pack.ts';
 import { programFrame } from '../../src/base/system-program.ts';
+import { asciiOnly } from '../build/ascii-only.ts';
 import { type BundledPackage, packageAt, packagesOf } from '../build/licences.ts';
 import { type Architecture, fetchPackage } from './node-binary.ts';
 
@@ -110,7 +111,7 @@ async function bundleInto(outdir: string): Promise<readonly BundledPackage[]> {
   const { metafile } = await build({
     ...common,
     entryPoints: ['src/cli/executable/level.ts', 'src/cli/executable/packages.ts'],
-    plugins: [withoutFiles],
+    plugins: [withoutFiles, asciiOnly],
     banner: { js: programFrame.begin },
     footer: { js: programFrame.end },
     minifyWhitespace: true,

@@ -36,7 +36,7 @@ export function runProgram(file: string): RunningProgram {
   const source = readPackageFile(file);
   const cachedData = readCache(file, source);
   const options = cachedData === undefined ? { filename: file } : { filename: file, cachedData };
-  // esbuild writes only ASCII.
+  // The build writes only ASCII.
   const script = new Script(source.toString('latin1'), options);
   const body = script.runInThisContext() as (...values: unknown[]) => void;
   const module = { exports: {} };

@@ -1,3 +1,4 @@
+import { isAscii } from 'node:buffer';
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,6 +31,10 @@ function run(then = '', flags: readonly string[] = []): string {
 
 const keep = "process.on('exit', () => require('node:fs').writeFileSync(`${file}.cache`, running.cache()));";
 const record = (): string => run(`const file = ${JSON.stringify(program)}; ${keep}`);
+
+it.each(['cli/main', 'cli/member', 'cli/agent', 'server/consensus-worker'])('%s is built as ASCII', (name) => {
+  expect(isAscii(readFileSync(join(root, `dist/${name}.cjs`)))).toBe(true);
+});
 
 describe('runProgram', () => {
   it('uses the code cache only for the source that it was built from', () => {
