@@ -6,14 +6,17 @@ export async function isKnown(
   client: RollcallClient,
   namespace: string,
   service: string,
-  consistency?: 'stale',
+  isStale: boolean = false,
 ): Promise<boolean> {
-  const found = await ifAvailable(client.discover({ namespace, service, consistency }));
+  const read = { namespace, service, consistency: isStale ? 'stale' : 'linearizable' } as const;
+  const found = await ifAvailable(client.discover(read));
   if (found === undefined) {
+    // That question needs a leader, and no command that reads stale data changes anything.
+    if (isStale) return false;
     const can = { verb: 'operate', service: `${namespace}/${service}` } as const;
     return (await ifAvailable(client.access.whoAmI({ can })))?.allowed === true;
   }
   if (found.known) return true;
-  const listed = await ifAvailable(client.listPolicies({ namespace, service, consistency }));
+  const listed = await ifAvailable(client.listPolicies(read));
   return listed?.policies.some((policy) => policy.service === service) === true;
 }

@@ -62,8 +62,7 @@ export function readNames(command: Command, args: readonly string[], at: number)
 }
 
 /**
- * Only the cluster can tell SERVICE/ID from NAMESPACE/SERVICE. The latter wins if both exist, or if this fails. The
- * reads are stale, since some of these commands work without a leader.
+ * Only the cluster can tell SERVICE/ID from NAMESPACE/SERVICE. The latter wins if both exist, or if this fails.
  *
  * @param program The one that the readings came from. It must be silent and disposable: this replaces an action.
  */
@@ -77,10 +76,11 @@ export async function chosenReading(
   let isInstance = false;
   command.action(async () => {
     const context = contextOf(command, io);
+    const isStale = command.getOptionValue('stale') === true || command.name() === 'trace';
     isInstance = await withClient(
       context,
       async (client) =>
-        (await isKnown(client, context.namespace, first, 'stale')) && !(await isKnown(client, first, second, 'stale')),
+        (await isKnown(client, context.namespace, first, isStale)) && !(await isKnown(client, first, second, isStale)),
     );
   });
   await program.parseAsync(asInstance.args, { from: 'user' }).catch(() => undefined);

@@ -36,12 +36,17 @@ it('accepts SERVICE/ID, unless a namespace has a service of that name', async ()
   expect(JSON.parse(await own.must('resolve web -o json'))).toMatchObject({ endpoints: [{ id: 'b' }] });
 });
 
-it('accepts SERVICE/ID without a leader', async () => {
+it('accepts SERVICE/ID without a leader, from a user of one namespace', async () => {
   const own = await startCluster({ size: 2 });
   await own.must('register web --id a --endpoint main=http://127.0.0.1:1 --persistent');
+  const token = own.scratch.write('token', await own.must('token create reader'));
+  await own.must(
+    'apply -f -',
+    'enforcement: on\nroles: [{ name: reader, allow: [read=default/*], for: [token:reader] }]',
+  );
   await own.converged();
   await own.kill('b', 'SIGTERM');
-  expect(await own.must('explain web/a --stale')).toMatch(/^a /m);
+  expect(await own.must(`explain web/a --stale --token-file ${token}`)).toMatch(/^a /m);
 });
 
 describe('--all-namespaces', () => {
