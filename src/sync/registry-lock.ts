@@ -18,7 +18,7 @@ export function tryRegistryLock(client: RollcallClient, name: string, signal: Ab
 export class RegistryLock {
   readonly #client: RollcallClient;
   readonly #config: RegistryConfig;
-  #holder: string | undefined;
+  #engine: string | undefined;
   #lastFence = Number.POSITIVE_INFINITY;
 
   constructor(client: RollcallClient, config: RegistryConfig) {
@@ -32,12 +32,12 @@ export class RegistryLock {
    * lock, and waits.
    */
   async acquire(signal: AbortSignal): Promise<Lock> {
-    const isDocker = this.#config.kind === 'docker';
-    this.#holder ??= (isDocker && (await engineName(this.#config, signal))) || processName;
-    const held = isDocker ? await this.#listed(signal) : undefined;
-    if (held?.holder.reason === this.#holder && held.fence <= this.#lastFence)
+    if (this.#config.kind === 'docker') this.#engine ??= await engineName(this.#config, signal);
+    const reason = this.#engine ?? processName;
+    const held = this.#engine === undefined ? undefined : await this.#listed(signal);
+    if (held?.holder.reason === reason && held.fence <= this.#lastFence)
       await this.#client.revokeLease({ leaseId: held.holder.leaseId, reason: 'the sync has restarted', signal });
-    const lock = await this.#client.lock(this.#config.name, { namespace: syncNamespace, reason: this.#holder, signal });
+    const lock = await this.#client.lock(this.#config.name, { namespace: syncNamespace, reason, signal });
     this.#lastFence = lock.fence;
     return lock;
   }
