@@ -8,7 +8,7 @@ x-program: &program
   restart: unless-stopped
   volumes: ["./shop:/shop:ro"]
   healthcheck:
-    test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/healthz"]
+    test: wget -q -O /dev/null http://127.0.0.1:$$PORT/healthz
     interval: 3s
 
 services:
@@ -17,6 +17,7 @@ services:
     command: node /shop/web.mjs
     scale: 2
     environment:
+      PORT: 8080
       VERSION: ${WEB_VERSION:-1.0.0}
       STOCK_URL: http://gateway:7404/stock/
     labels:
@@ -27,6 +28,8 @@ services:
   stock:
     <<: *program
     command: node /shop/stock.mjs
+    environment:
+      PORT: 8081 # With a port of its own, it never gets a call that was meant for a former container of web.
     labels:
       rollcall.service: stock
-      rollcall.port: "8080"
+      rollcall.port: "8081"

@@ -24,14 +24,15 @@ services:
     secrets: [ca, { source: gateway, target: token }]
     ports: ["127.0.0.1:7404:7404"]
 
-  # Each service has its own ports, so that an outdated address never leads to another service.
+  # Each service has its own ports, so that an outdated address never leads to another service. A deployment needs
+  # twice as many as there are containers.
   web:
     extends: { file: compose.yaml, service: web }
     ports: ["${HOST_ADDRESS}:8100-8119:8080"]
 
   stock:
     extends: { file: compose.yaml, service: stock }
-    ports: ["${HOST_ADDRESS}:8120-8139:8080"]
+    ports: ["${HOST_ADDRESS}:8120-8139:8081"]
 
 secrets:
   ca: { file: credentials/ca.crt }

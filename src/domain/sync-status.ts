@@ -43,6 +43,8 @@ export interface DirectionStatus {
   readonly problem: string;
   /** What needs attention, although the sync goes on. */
   readonly warnings: readonly string[];
+  /** Risks that only the operator can judge, and that are therefore no problem. */
+  readonly notes: readonly string[];
   readonly waiting: readonly Waiting[];
   readonly leftOut: number;
   /** May be truncated. */
@@ -119,6 +121,7 @@ function directionIn(fields: Fields): DirectionStatus | undefined {
       currentMs: countOf(currentMs),
       problem: textOf(problem),
       warnings: listOf(fields['warnings']).map(textOf),
+      notes: listOf(fields['notes']).map(textOf),
       waiting: listOf(waiting)
         .map(fieldsOf)
         .flatMap((each) => {

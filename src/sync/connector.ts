@@ -60,6 +60,8 @@ export interface SourceUpdate {
   readonly kind: 'list' | 'list-after-restart' | 'events';
   /** For the status, such as a scope that does not exist. Absent in `events`: as before. */
   readonly warnings?: readonly string[];
+  /** For the status too. Unlike warnings, they raise no problem. */
+  readonly notes?: readonly string[];
   /** Called once the target's callers no longer use what this update, or an earlier one, has withdrawn. */
   readonly acknowledge?: () => void;
 }

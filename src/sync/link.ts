@@ -195,6 +195,7 @@ export class Link {
       else logger.warn({ direction, problem }, 'sync paused: nothing is copied or removed');
     }
     for (const each of now.warnings) if (!before?.warnings.includes(each)) logger.warn({ direction }, each);
+    for (const each of now.notes) if (!before?.notes.includes(each)) logger.warn({ direction }, each);
     for (const each of waiting) {
       const known = before?.waiting.find(({ reason }) => reason === each.reason)?.copies ?? 0;
       if (each.copies > known) logger.warn({ direction }, waitingText(each, clock.wallMs()));

@@ -64,6 +64,7 @@ export class Mirror {
   readonly #delayed = new Map<number, () => void>();
   #withdrawn = { count: 0, knownMs: 0 };
   #sourceWarnings: readonly string[] = [];
+  #notes: readonly string[] = [];
   /** The time of the last update; undefined before the first list. */
   #updatedMs: number | undefined;
   #isAfterRestart = false;
@@ -104,6 +105,7 @@ export class Mirror {
       currentMs: this.#currentMs,
       problem,
       warnings: this.#warnings().slice(0, warningsMax).map(short),
+      notes: this.#notes.slice(0, warningsMax).map(short),
       // Nothing is removed while there is a problem.
       waiting: problem === '' ? this.#held.waiting(clock.wallMs() - clock.monotonicMs()) : [],
     };
@@ -150,6 +152,7 @@ export class Mirror {
     this.#differences.take(update);
     this.#isAfterRestart ||= update.kind === 'list-after-restart';
     this.#sourceWarnings = update.warnings ?? (update.kind === 'events' ? this.#sourceWarnings : []);
+    this.#notes = update.notes ?? [];
     this.#acknowledge = update.acknowledge;
     this.#updatedMs = this.#options.clock.wallMs();
   }

@@ -1,5 +1,5 @@
 import { createServer } from 'node:http';
 
-const server = createServer((_, response) => response.end('7 in stock\n')).listen(8080);
+const server = createServer((_, response) => response.end('7 in stock\n')).listen(process.env.PORT);
 
 process.on('SIGTERM', () => server.close());

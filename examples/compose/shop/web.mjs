@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 
-const { STOCK_URL, VERSION } = process.env;
+const { PORT, STOCK_URL, VERSION } = process.env;
 
 const server = createServer((request, response) => {
   if (request.url === '/healthz') return void response.end();
@@ -10,6 +10,6 @@ const server = createServer((request, response) => {
       response.end(`web ${VERSION}: ${await stock.text()}`);
     })
     .catch((error) => response.writeHead(502).end(`web ${VERSION}: ${String(error)}\n`));
-}).listen(8080);
+}).listen(PORT);
 
 process.on('SIGTERM', () => server.close());

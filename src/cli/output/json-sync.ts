@@ -28,6 +28,7 @@ const directionStatus = part('sync-direction', {
   currentMs: count('when both sides were last known to be in sync, Unix milliseconds; 0: never'),
   problem: text('why nothing is copied now; empty: all is well'),
   warnings,
+  notes: list(z.string(), 'risks that raise no problem, such as containers of two services with one port'),
   waiting: list(waiting, 'copies that stay for now, although their originals are missing'),
   leftOut: count('instances without a copy'),
   leftOutInstances: list(leftOut, 'the first 50'),

@@ -64,13 +64,14 @@ function linesOf({ directions, kind, name, namespace, runsAt, standby, url }: Se
 }
 
 function detailsOf(status: DirectionStatus, isRunning: boolean, nowMs: number): string[] {
-  const { leftOut, leftOutInstances, problem, serviceNames, services, waiting, warnings } = status;
+  const { leftOut, leftOutInstances, notes, problem, serviceNames, services, waiting, warnings } = status;
   const named = serviceNames.slice(0, namedMax);
   const more = services > named.length ? ` and ${services - named.length} more` : '';
   return [
     ...(services === 0 ? [] : [`${named.join(', ')}${more}`]),
     ...(problem === '' ? [] : [`problem: ${problem}`]),
     ...warnings.map((each) => `warning: ${each}`),
+    ...notes.map((each) => `note: ${each}`),
     ...(isRunning ? waiting.map((each) => waitingText(each, nowMs)) : []),
     ...leftOutInstances.map(({ id, reason, service }) => `left out ${service}/${id}: ${reason}`),
     ...(leftOut > leftOutInstances.length ? [`left out ${leftOut - leftOutInstances.length} more`] : []),

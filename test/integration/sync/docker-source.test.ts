@@ -78,6 +78,24 @@ it.each([
   expect([source.takeMemberStop(), source.takeMemberStop()]).toEqual([expected, false]);
 });
 
+const at = (port: number, requested = ''): Partial<MockContainer> => ({ published: [['', port]], requested });
+
+it.each<[string, Partial<MockContainer>, Partial<MockContainer>, string, string?]>([
+  ['one port', {}, {}, '', 'the network shop_default'],
+  ['two ports', {}, { exposed: ['81/tcp'] }, ''],
+  ['two networks', {}, { networks: { other: '172.19.0.2' } }, ''],
+  ['random published ports', at(32_768), at(32_769), '10.0.0.7', 'the host'],
+  ['overlapping ranges', at(8000, '8000-8010'), at(8011, '8010-8019'), '10.0.0.7', 'the host'],
+  ['separate ranges', at(8000, '8000-8009'), at(8010, '8010-8019'), '10.0.0.7'],
+  ['a fixed and a random port', at(8000, '8000'), at(32_768), '10.0.0.7'],
+])('notes whether an old address can lead to another service, with %s', async (_, web, cart, hostAddress, place) => {
+  docker.set('b', web);
+  docker.set('c', { ...cart, labels: { 'rollcall.service': 'cart' } });
+  await lineOf(web, { hostAddress });
+  const expected = place === undefined ? [] : [expect.stringContaining(`cart, web can get the same port of ${place}.`)];
+  expect(updates[0]).toMatchObject({ notes: expected, warnings: [] });
+});
+
 describe('labels', () => {
   it('describe the instance, and a container without them is not even inspected', async () => {
     docker.set('plain', { labels: {} });

@@ -17,6 +17,8 @@ export interface MockContainer {
   readonly names?: { readonly Aliases: readonly string[] } | { readonly DNSNames: readonly string[] };
   /** The host's address and port for each binding of 80/tcp. */
   readonly published: readonly (readonly [string, number])[];
+  /** The port or range that the user has asked for. Default: a random port. */
+  readonly requested?: string;
 }
 
 /** The id of the container with this name, which has at most 12 characters. Its short id is the name, padded. */
@@ -130,7 +132,7 @@ function descriptionOf(Id: string, container: MockContainer): object {
       ExposedPorts: Object.fromEntries(exposed.map((port) => [port, {}])),
       StopSignal: stopSignal,
     },
-    HostConfig: { NetworkMode: mode },
+    HostConfig: { NetworkMode: mode, PortBindings: { '80/tcp': [{ HostIp: '', HostPort: container.requested }] } },
     NetworkSettings: {
       Networks: Object.fromEntries(
         Object.entries(networks).map(([name, IPAddress]) => [name, { IPAddress, ...container.names }]),

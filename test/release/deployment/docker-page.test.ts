@@ -45,14 +45,14 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
       export WEB_VERSION=${version}\n${script}`);
   const expectCallable = (count: number): Promise<void> =>
     expectSoon(terminal('rollcall resolve web; rollcall resolve stock'), (output) =>
-      expect(output.match(/:8080$/gm)).toHaveLength(count + 1),
+      expect(output.match(/:808[01]$/gm)).toHaveLength(count + 1),
     );
 
   it('leads from a clone to the first call in three commands', async () => {
     expect(commandsOf(block('docker build'))).toHaveLength(3);
     expect(await sandbox.slowOutputOf(seven(block('docker build')))).toMatch(/^web 1\.0\.0: 7 in stock\n$/m);
     await expectSoon(seven(block('cd examples')), (status) =>
-      expect(status).toContain('from docker-seven: 3 instances of 2 services, current'),
+      expect(status).toMatch(/from docker-seven: 3 instances of 2 services, current.*\n +stock, web\n$/),
     );
     expect(await sandbox.outputOf(seven('curl --fail --silent --location http://127.0.0.1:7403/'))).toContain('<html');
     const ofOtherSite = "curl --silent --header 'Origin: https://other.test' http://127.0.0.1:7404/web/";
@@ -122,15 +122,21 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}';
     const addresses = await sandbox.outputOf(seven(`docker inspect --format '${format}' ${ids}`));
     // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
-    await sandbox.outputOf(terminal('docker compose create --no-recreate --scale stock=6 stock'));
+    const till = '--network shop_default --label rollcall.service=till --expose 8080 -e PORT=8080 -v $PWD/shop:/shop';
+    const create = `for i in $(seq 5); do docker create ${till} node:26-alpine node /shop/stock.mjs; done`;
+    const tills = (await sandbox.outputOf(terminal(create))).replaceAll('\n', ' ');
     const responses = await postDuring(sandbox, seven, async () => {
-      await sandbox.outputOf(terminal(`docker kill ${sync} ${ids}; docker compose start stock`));
+      await sandbox.outputOf(terminal(`docker kill ${sync} ${ids}; docker start ${tills}`));
       const callEach = `for each in ${addresses.replaceAll('\n', '')}; do curl --silent -m 1 $each:8080 || :; done`;
       await expectSoon(seven(callEach), (output) => expect(output).not.toBe(''));
       expect(await sandbox.outputOf(seven('curl --silent http://127.0.0.1:7404/web/'))).toContain(`"status":${status}`);
     });
     report(`reused address, the sync ${state}`, responses);
-    await sandbox.outputOf(terminal(`docker compose up --detach --no-recreate stock; docker start ${sync} ${ids}`));
+    await sandbox.outputOf(seven(`docker start ${sync} ${ids}`));
+    await expectSoon(terminal('rollcall sync status'), (text) =>
+      expect(text).toContain('note: till, web can get the same port of the network shop_default'),
+    );
+    await sandbox.outputOf(seven(`docker rm --force ${tills}`));
     await expectCallable(2);
   });
 
@@ -164,7 +170,7 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
       terminal(`for each in A ShopNet; do
           docker network create $each; docker network connect $each shop-gateway-1; docker network connect $each shop-sync-1
         done
-        docker create --name both --network A ${labels} -v $PWD/shop:/shop node:26-alpine node /shop/stock.mjs
+        docker create --name both --network A ${labels} -e PORT=8080 -v $PWD/shop:/shop node:26-alpine node /shop/stock.mjs
         docker network connect ShopNet both; docker start both`),
     );
     const call = "curl --fail --silent -m 9 -H 'Connection: upgrade' -H 'Upgrade: new' http://127.0.0.1:7404/both/";
@@ -248,6 +254,15 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     await sandbox.outputOf('ip link set dev eight up');
     await expectHosts([7, 8]);
     await expectSoon(fiftyCalls, (output) => expect(output).toBe(ofSeven + ofEight));
+
+    // The engine restarts its containers all at once, and each must find a port in its range.
+    const startOf = () => sandbox.outputOf(eight('docker inspect --format {{.State.StartedAt}} shop-sync-1'));
+    const before = await startOf();
+    await sandbox.outputOf('kill $(cat /run/eight.pid)');
+    await eventually(async () => expect(await startOf()).not.toBe(before));
+    await expectSoon(fiftyCalls, (output) => expect(output).toBe(ofSeven + ofEight));
+    await expectHosts([7, 8]);
+    expect(await sandbox.outputOf(`${operator}rollcall sync status`)).not.toContain('note:');
 
     await sandbox.outputOf(eight('docker stop shop-sync-1'));
     await sandbox.outputOf(`${operator}rollcall sync remove docker-10-0-0-8 --docker`);

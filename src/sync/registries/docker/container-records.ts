@@ -4,6 +4,7 @@ import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Original, type SourceRecord, omitted } from '../../connector.ts';
 import { addressOf, type Surroundings } from './container-address.ts';
 import { type Container, oneOffLabel, serviceLabel, shortId } from './docker-api.ts';
+import type { PortPool } from './shared-ports.ts';
 
 interface LabelRule {
   readonly isValid: (value: string) => boolean;
@@ -53,7 +54,7 @@ export function recordOf(
   container: Container,
   isStopping: boolean,
   context: RecordContext,
-): readonly [service: string, record: SourceRecord] {
+): readonly [service: string, record: SourceRecord, pool?: PortPool] {
   const { ExposedPorts, Labels } = container.Config;
   const [id, name] = [shortId(container.Id), container.Name.replace(/^\//, '')];
   const service = Labels[serviceLabel] || name;
@@ -75,12 +76,13 @@ export function recordOf(
   }
   const reached = addressOf(container, Number(port), context);
   if ('reason' in reached) return skipped(reached.reason);
+  const { pool, ...endpoint } = reached;
   const version = Labels['rollcall.version'];
   return [
     service,
     {
       id,
-      endpoints: [{ name: 'main', protocol: Labels['rollcall.protocol'] ?? 'http', ...reached }],
+      endpoints: [{ name: 'main', protocol: Labels['rollcall.protocol'] ?? 'http', ...endpoint }],
       status: isStopping ? 'draining' : statusOf(container),
       place: `container ${name}`,
       version,
@@ -92,6 +94,7 @@ export function recordOf(
         ...(version && { version }),
       },
     },
+    pool,
   ];
 }
 

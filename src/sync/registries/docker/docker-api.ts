@@ -18,6 +18,8 @@ function maybeMap<Value extends z.ZodType>(value: Value) {
     .transform((map): Readonly<Record<string, z.output<Value>>> => map ?? {});
 }
 
+const bindings = maybeMap(maybeList(z.object({ HostIp: maybeText, HostPort: maybeText })));
+
 const container = z.object({
   Id: z.string(),
   Name: maybeText,
@@ -29,7 +31,7 @@ const container = z.object({
     StopSignal: z.union([z.string(), z.number()]).nullish(),
     StopTimeout: z.number().nullish(),
   }),
-  HostConfig: z.object({ NetworkMode: maybeText }),
+  HostConfig: z.object({ NetworkMode: maybeText, PortBindings: bindings }),
   NetworkSettings: z.object({
     Networks: maybeMap(
       z.object({
@@ -39,7 +41,7 @@ const container = z.object({
         DNSNames: maybeList(z.string()),
       }),
     ),
-    Ports: maybeMap(maybeList(z.object({ HostIp: maybeText, HostPort: maybeText }))),
+    Ports: bindings,
   }),
 });
 

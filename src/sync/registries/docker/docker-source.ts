@@ -5,6 +5,7 @@ import { recordOf } from './container-records.ts';
 import { ContainerWatch } from './container-watch.ts';
 import { DockerApi, serviceLabel, shortId } from './docker-api.ts';
 import { ownContainerIds } from './own-container.ts';
+import { sharedPortNotes } from './shared-ports.ts';
 import { StopSignals } from './stop-signals.ts';
 
 /** The labelled containers of one engine. A host has few, so each update is a whole list. */
@@ -66,9 +67,11 @@ export class DockerSource implements Source {
     const { hostAddress, name, network } = this.#remote.config;
     const context = { containers, own: containers.get(ownId ?? ''), hostAddress, name, network };
     const labelled = [...containers.values()].filter(({ Config }) => serviceLabel in Config.Labels);
-    const services = byService(labelled.map((each) => recordOf(each, this.#stopSignals.has(each), context)));
+    const records = labelled.map((each) => recordOf(each, this.#stopSignals.has(each), context));
+    const services = byService(records.map(([service, record]) => [service, record]));
+    const notes = sharedPortNotes(records.flatMap(([service, , pool]) => (pool ? [[service, pool]] : [])));
     const warnings = [...failures].map(([id, problem]) => `the container ${shortId(id)} is left out: ${problem}`);
     if (services.size + failures.size === 0) warnings.push(`no running container has the label ${serviceLabel}`);
-    return { kind: 'list', services, warnings };
+    return { kind: 'list', services, warnings, notes };
   }
 }
