@@ -16,6 +16,10 @@ const isPossible =
   ['dockerd', 'docker', 'docker-compose', 'iptables', 'wget'].every(isInstalled) && Sandbox.isPossible();
 const timeoutMs = 600_000;
 const served = (version: string): string => `200 web ${version}: 7 in stock`;
+/** The arguments for a container of another service, which has the same port as `web`. */
+const till =
+  '--network shop_default --label rollcall.service=till --expose 8080 -e PORT=8080 -v $PWD/shop:/shop ' +
+  'node:26-alpine node /shop/stock.mjs';
 
 let sandbox: Sandbox;
 let seven: OnHost;
@@ -122,8 +126,7 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}';
     const addresses = await sandbox.outputOf(seven(`docker inspect --format '${format}' ${ids}`));
     // Docker takes the lowest free address, and the earlier deployments have left at most four gaps.
-    const till = '--network shop_default --label rollcall.service=till --expose 8080 -e PORT=8080 -v $PWD/shop:/shop';
-    const create = `for i in $(seq 5); do docker create ${till} node:26-alpine node /shop/stock.mjs; done`;
+    const create = `for i in $(seq 5); do docker create ${till}; done`;
     const tills = (await sandbox.outputOf(terminal(create))).replaceAll('\n', ' ');
     const responses = await postDuring(sandbox, seven, async () => {
       await sandbox.outputOf(terminal(`docker kill ${sync} ${ids}; docker start ${tills}`));
@@ -132,12 +135,16 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
       expect(await sandbox.outputOf(seven('curl --silent http://127.0.0.1:7404/web/'))).toContain(`"status":${status}`);
     });
     report(`reused address, the sync ${state}`, responses);
-    await sandbox.outputOf(seven(`docker start ${sync} ${ids}`));
+    await sandbox.outputOf(seven(`docker rm --force ${tills}; docker start ${sync} ${ids}`));
+    await expectCallable(2);
+  });
+
+  it('names services that share a port', async () => {
+    await sandbox.outputOf(terminal(`docker run --detach --name till ${till}`));
     await expectSoon(terminal('rollcall sync status'), (text) =>
       expect(text).toContain('note: till, web can get the same port of the network shop_default'),
     );
-    await sandbox.outputOf(seven(`docker rm --force ${tills}`));
-    await expectCallable(2);
+    await sandbox.outputOf(seven('docker rm --force till'));
   });
 
   it('offers no address to any caller while the sync is stopped', async () => {
