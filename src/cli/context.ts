@@ -17,6 +17,8 @@ import { Output, outputFormats } from './output/output.ts';
 import { retryNotice } from './output/retry-text.ts';
 import { parseDuration, parseServers } from './values.ts';
 
+type ServiceName = Readonly<Record<'namespace' | 'service', string>>;
+
 /** A command's interface to its process: streams, environment and signals. */
 export interface CliIo {
   readonly stdout: Writable;
@@ -24,6 +26,8 @@ export interface CliIo {
   readonly workingDirectory: string;
   /** How the user starts this program: `rollcall`, or `npx rollcall`. */
   readonly programName: string;
+  /** `shop/`, if the user has put that namespace before a name. A message repeats it, so that its name means the same. */
+  readonly namePrefix?: string | undefined;
   /** Absolute path of the launcher; undefined when running from source. */
   readonly launcherPath: string | undefined;
   /** Opened lazily, so that unread input is left for child processes. */
@@ -191,6 +195,16 @@ export function environmentFor(context: CliContext): Readonly<Record<string, str
     ...(key === undefined ? {} : { ROLLCALL_KEY: key }),
     ...(tokenFile === undefined ? {} : { ROLLCALL_TOKEN_FILE: tokenFile }),
   };
+}
+
+/** A service of the command's namespace, as the user has named it. */
+export function typedName({ io }: CliContext, service: string): string {
+  return `${io.namePrefix ?? ''}${service}`;
+}
+
+/** A service in a list of all namespaces. `web` alone would mean another service to a user outside `default`. */
+export function listedName(context: CliContext, { namespace, service }: ServiceName): string {
+  return namespace === 'default' && context.namespace === 'default' ? service : `${namespace}/${service}`;
 }
 
 export function streamsOf({ stdout, stderr, programName }: CliIo): Omit<OutputOptions, 'format'> {

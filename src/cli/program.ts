@@ -12,7 +12,7 @@ import { fileErrorOf } from './file-error.ts';
 import { namespacedLists, pathOf, spanningLists } from './habits/aliases.ts';
 import { hintFor } from './habits/hints.ts';
 import { readVerb } from './habits/list-words.ts';
-import { chosenReading } from './habits/printed-names.ts';
+import { checkServiceName, chosenReading, type Reading } from './habits/printed-names.ts';
 import { mayNeedSpelling, type Spelled, spelledOut } from './habits/spellings.ts';
 import { allFlag, configureHelp, fitted, helpColumns } from './help.ts';
 import { Output } from './output/output.ts';
@@ -36,14 +36,20 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   const parser = (): Command => buildProgram(silent, { args: typed, command, quietErrors: true, done: () => {} });
   const spelled = (known: Command = parser()): Spelled => spelledOut(known, typed, command !== undefined);
   const known = mayNeedSpelling(typed) ? parser() : undefined;
-  const own = known === undefined ? typed : await chosenReading(spelled(known), known, silent);
+  let reading: Reading = { args: typed };
+  try {
+    if (known !== undefined) reading = await chosenReading(spelled(known), known, silent);
+  } catch (error) {
+    return report(error, started, { format: wantedFormat(spelled().args, started), takesStale: false });
+  }
+  const { args: own, namePrefix, note } = reading;
   // Suggested commands must include both, or they would change a key or service somewhere else.
   const place = ['--context', '--namespace'].flatMap((option) => {
     const value = givenOption(own, option);
     return value === undefined ? [] : [option, quoteIfNeeded(value)];
   });
   const programName = [started.programName, ...place].join(' ');
-  const io = { ...started, programName };
+  const io = { ...started, programName, namePrefix };
   const format = wantedFormat(own, io);
   const program = buildProgram(io, {
     args: own,
@@ -67,6 +73,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
     return report(error, io, {
       format,
       takesStale,
+      note,
       instead: error instanceof CommanderError ? habitHint(error, spelled().words) : undefined,
       dashed: command === undefined ? dashedExample(own, error) : undefined,
     });
@@ -134,6 +141,7 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
         throw new CliError(exitCodes.usage, `${action.name()} takes no command after --`, hint);
       }
       checkWindows(action, command !== undefined);
+      checkServiceName(action);
       const isPlainGateway = action.name() === 'gateway' && action.getOptionValue('config') === undefined;
       if (
         action.parent === program &&
@@ -222,17 +230,19 @@ function dashedExample(args: readonly string[], error: unknown): string | undefi
 /** Context that affects the error hint. */
 interface Circumstances {
   readonly format: ErrorFormat;
+  /** How a name was read, for an error that may follow from that. */
+  readonly note?: string | undefined;
   /** From `habitHint`. */
-  readonly instead: string | undefined;
+  readonly instead?: string | undefined;
   /** The command supports --stale, and it was not given. */
   readonly takesStale: boolean;
   /** The example to show if `--` is missing. */
-  readonly dashed: string | undefined;
+  readonly dashed?: string | undefined;
 }
 
 /** Prints the failure of a command and returns its exit code. */
 function report(error: unknown, io: CliIo, circumstances: Circumstances): number {
-  const { format } = circumstances;
+  const { format, note } = circumstances;
   // Commander has already printed the output.
   if (error instanceof CommanderError && error.exitCode === 0) return exitCodes.ok;
   if (error instanceof CommanderError && error.code === 'commander.help' && format === 'table') return exitCodes.usage;
@@ -243,6 +253,8 @@ function report(error: unknown, io: CliIo, circumstances: Circumstances): number
     const facts = { field, exitCode, mayHaveApplied, retryAfterMs };
     output.jsonError({ reason, code, message: output.advice(message), hint: output.advice(hint), ...facts });
   } else {
+    const isOfName = cliError.exitCode === exitCodes.usage || cliError.exitCode === exitCodes.notFound;
+    if (note !== undefined && isOfName) output.message(`note: ${note}`);
     // Only the command's own errors have several lines, such as one for each mistake in a file.
     const text = `error: ${cliError.message}`;
     for (const line of error instanceof ClientError ? [text] : text.split('\n')) output.message(line);

@@ -17,9 +17,7 @@ Examples:
 /** An edge, or its calls to one version. */
 type Row = MapArrow & { readonly version?: string };
 
-const columns: readonly Column<Row>[] = [
-  { title: 'CALLER', cell: callerText },
-  { title: 'SERVICE', cell: ({ target, version }) => `${shortName(target)}${version ? `@${version}` : ''}` },
+const figureColumns: readonly Column<Row>[] = [
   { title: 'PROGRAMS', cell: ({ programs, version }) => (version ? '' : `${programs}`) },
   { title: 'CALLS', cell: (edge) => formatCallStats(edge).rate },
   { title: 'ERRORS', cell: (edge) => formatCallStats(edge).errors },
@@ -33,7 +31,14 @@ const edgeColumns: readonly Column<MapArrow>[] = [
   { title: 'REASONS (1m)', cell: ({ reasons }) => reasonsText(reasons) },
 ];
 
-export function mapLines(edges: readonly MapArrow[]): string[] {
+/** @param namespace The user's. Outside `default`, a name without a namespace would mean another service. */
+export function mapLines(edges: readonly MapArrow[], namespace: string = 'default'): string[] {
+  const nameOf = namespace === 'default' ? shortName : String;
+  const columns: readonly Column<Row>[] = [
+    { title: 'CALLER', cell: ({ caller, identity }) => nameOf(caller) || identity },
+    { title: 'SERVICE', cell: ({ target, version }) => `${nameOf(target)}${version ? `@${version}` : ''}` },
+    ...figureColumns,
+  ];
   const extra = edgeColumns.filter(({ cell }) => edges.some((edge) => cell(edge) !== ''));
   return tableLines(
     [...columns, ...extra].map(({ title }) => title),
@@ -67,7 +72,7 @@ export function addMapCommand(program: Command, io: CliIo): void {
       });
       const { arrows, silentMembers, truncated } = map;
       if (output.format === 'json') return output.json('rollcall.map.v1', { arrows, truncated, silentMembers });
-      if (arrows.length > 0) await output.lines(mapLines(arrows));
+      if (arrows.length > 0) await output.lines(mapLines(arrows, namespace));
       else output.message(`no program watches ${service ?? 'a service'}; the map lacks callers that only poll`);
       if (truncated) output.message('some edges are omitted; `rollcall map SERVICE` shows all for one service');
       for (const member of silentMembers) output.message(`member ${member} does not answer: its clients are missing`);

@@ -10,7 +10,7 @@ import { printCallers } from '../calls/map-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
 import { unlessRejected } from './unknown-names.ts';
 import { coveredText, placeOf, selectorOption } from '../../format/callable-text.ts';
-import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, typedName, withRetryNotices } from '../context.ts';
 import { inNamespace } from '../instances/all-namespaces.ts';
 import { originsOf } from '../sync/copy-notes.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
@@ -120,7 +120,9 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   const { revision } = header;
   if (output.format === 'table') {
     const count = counted(instances, 'instance');
-    await output.lines([`drained ${coveredText(service, selector)}: ${count}, revision ${revision}`]);
+    await output.lines([
+      `drained ${coveredText(typedName(context, service), selector)}: ${count}, revision ${revision}`,
+    ]);
   }
   if (missesKept) output.message(keptWarning);
   if (instances === 0) {
@@ -183,7 +185,7 @@ async function end(client: RollcallClient, context: CliContext, request: DrainRe
   const { namespace, output } = context;
   const { flags, selector, service } = request;
   const { existed, header } = await client.undrain(service, { namespace, selector, reason: flags.reason });
-  const covered = coveredText(service, selector);
+  const covered = coveredText(typedName(context, service), selector);
   if (output.format === 'json') {
     await output.json('rollcall.undrain.v1', { namespace, service, selector, existed, ...writtenBy(header) });
   } else if (existed) await output.lines([`ended the drain of ${covered}: revision ${header.revision}`]);

@@ -3,9 +3,8 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Drain, ProblemsListed, ServiceMatch } from '../../client/types.ts';
 import { placeOf, placeSelector, placeText, scopeOf } from '../../format/callable-text.ts';
-import { shortName } from '../../format/map-text.ts';
 import { openProblems, tryProblems } from '../cluster/problem-list.ts';
-import type { CliContext } from '../context.ts';
+import { type CliContext, listedName } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
@@ -31,8 +30,6 @@ type Drained = ServiceName & { readonly revision: number };
 
 const lossKinds = new Set(['instances-down', 'service-down', 'mass-expiry']);
 
-const nameOf = ({ namespace, service }: ServiceName): string => shortName(`${namespace}/${service}`);
-
 export async function drainPlace(
   client: RollcallClient,
   context: CliContext,
@@ -41,6 +38,7 @@ export async function drainPlace(
 ): Promise<void> {
   const { output } = context;
   const { kind } = place;
+  const nameOf = (each: ServiceName): string => listedName(context, each);
   const selector = placeSelector(place);
   const found = await searchPlace(client, place);
   const allServices = kind === 'host' ? found.canDrainHost : found.canDrainZone;
@@ -141,7 +139,7 @@ export async function undrainPlace(
 
 /** Continues after a missing permission, so that a team can change its own services on a shared host or zone. */
 async function forEachService<Result>(
-  { output }: CliContext,
+  context: CliContext,
   services: readonly ServiceName[],
   change: (service: ServiceName) => Promise<Result>,
 ): Promise<Result[]> {
@@ -157,19 +155,22 @@ async function forEachService<Result>(
     }
   }
   if (failure === undefined) return [...results.values()];
-  const rest = services.filter((each) => !results.has(each)).map(nameOf);
-  output.message(`done for ${results.size} of ${counted(services.length, 'service')}, but not for ${rest.join(', ')}`);
+  const rest = services.filter((each) => !results.has(each)).map((each) => listedName(context, each));
+  context.output.message(
+    `done for ${results.size} of ${counted(services.length, 'service')}, but not for ${rest.join(', ')}`,
+  );
   throw failure;
 }
 
 /** Returns the error for the first service whose watchers lag. */
 async function awaitWatchers(
   client: RollcallClient,
-  { io, output }: CliContext,
+  context: CliContext,
   place: Place,
   drained: readonly Drained[],
   timeoutMs: number,
 ): Promise<CliError | undefined> {
+  const { io, output } = context;
   const signal = io.interrupted();
   const endMs = performance.now() + timeoutMs;
   for (const each of drained) {
@@ -188,7 +189,7 @@ async function awaitWatchers(
     printRecentCallers(
       output,
       all,
-      `cannot acknowledge, and may still call ${nameOf(each)} ${place.kind === 'host' ? 'on this host' : 'in this zone'}`,
+      `cannot acknowledge, and may still call ${listedName(context, each)} ${place.kind === 'host' ? 'on this host' : 'in this zone'}`,
     );
   }
   output.message(

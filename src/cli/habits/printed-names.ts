@@ -1,26 +1,29 @@
 // Lets commands accept the names that others print: NAMESPACE/SERVICE, NAMESPACE/SERVICE/ID and SERVICE/ID, and what
 // -A lists.
 import { type Command, Option } from 'commander';
-import { type CliIo, contextOf, withClient } from '../context.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import { type CliContext, type CliIo, contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { isKnown } from './known-service.ts';
 
 /** No part of these names can have a slash. */
-export const slashedName = /^([a-z0-9.-]+)\/([^/]+)(?:\/([^/]+))?$/;
+export const slashedName = /^([a-z0-9._-]+)\/([^/]+)(?:\/([^/]+))?$/;
 export const qualifiedFlag = '--qualified';
 
 /** The commands whose --id names a new instance. */
 const registering: readonly string[] = ['register', 'run'];
 
-export interface Readings {
+export interface Reading {
   readonly args: readonly string[];
-  /** The arguments if a name of two parts is SERVICE/ID, and the other meaning of that name. */
-  readonly asInstance?: {
-    readonly command: Command;
-    readonly args: readonly string[];
-    readonly first: string;
-    readonly second: string;
-  };
+  /** `shop/`, if a name began with that namespace. */
+  readonly namePrefix?: string;
+  /** Explains this reading, if the command fails with it. */
+  readonly note?: string;
+}
+
+export interface Readings extends Reading {
+  /** The other reading of a name with two parts. */
+  readonly asInstance?: Reading & { readonly command: Command };
 }
 
 /** For names that -A lists, where a slash could have another meaning. `readNames` consumes the option if it fits. */
@@ -47,44 +50,66 @@ export function readNames(command: Command, args: readonly string[], at: number)
     const [, flag = '', first, rest] = /^(--id=)?([^/]+)\/(.+)$/s.exec(args[nameAt] ?? '') ?? [];
     if (first === undefined || (namespace ?? first) !== first) return { args };
     const moved = args.toSpliced(nameAt, 1, `${flag}${rest}`, '--namespace', first);
-    return { args: moved.filter((arg) => arg !== qualifiedFlag) };
+    return { args: moved.filter((arg) => arg !== qualifiedFlag), namePrefix: `${first}/` };
   }
   if (command.registeredArguments[0]?.name() !== 'service') return { args };
   const [, first, second, third] = slashedName.exec(args[at] ?? '') ?? [];
   if (first === undefined || second === undefined) return { args };
   const takesId = id === undefined && has('--id');
-  const inNamespace = (...more: string[]): readonly string[] =>
-    (namespace ?? first) === first ? args.toSpliced(at, 1, second, '--namespace', first, ...more) : args;
-  if (third !== undefined) return { args: takesId ? inNamespace(`--id=${third}`) : args };
-  if (!takesId || registering.includes(command.name())) return { args: inNamespace() };
-  const asInstance = { command, args: args.toSpliced(at, 1, first, `--id=${second}`), first, second };
-  return { args: inNamespace(), asInstance };
+  const inNamespace = (...more: string[]): Reading =>
+    (namespace ?? first) === first
+      ? { args: args.toSpliced(at, 1, second, '--namespace', first, ...more), namePrefix: `${first}/` }
+      : { args };
+  if (third !== undefined) return takesId ? inNamespace(`--id=${third}`) : { args };
+  if (!takesId || registering.includes(command.name())) return inNamespace();
+  const note = `${first}/${second} was read as NAMESPACE/SERVICE, since you can see no instance of that name`;
+  return { ...inNamespace(), note, asInstance: { command, args: args.toSpliced(at, 1, first, `--id=${second}`) } };
+}
+
+/** Rejects a name that `readNames` has left whole. Some commands would look for a service with a slash, and find none. */
+export function checkServiceName({ args: [name = ''], registeredArguments }: Command): void {
+  if (registeredArguments[0]?.name() !== 'service' || !slashedName.test(name)) return;
+  const hint = 'leave out -n and -A if the name has a namespace, and leave out the id unless it replaces --id';
+  const message = `the name ${name} does not fit this command or its options`;
+  throw new CliError(exitCodes.usage, message, hint, { field: 'service' });
 }
 
 /**
- * Only the cluster can tell SERVICE/ID from NAMESPACE/SERVICE. The latter wins if both exist, or if this fails.
+ * A name with two parts is SERVICE/ID if the user can see such an instance, now or in the history.
  *
  * @param program The one that the readings came from. It must be silent and disposable: this replaces an action.
+ * @throws ClientError if the cluster does not respond.
  */
 export async function chosenReading(
-  { args, asInstance }: Readings,
+  { asInstance, ...reading }: Readings,
   program: Command,
   io: CliIo,
-): Promise<readonly string[]> {
-  if (asInstance === undefined) return args;
-  const { command, first, second } = asInstance;
-  let isInstance = false;
-  command.action(async () => {
+): Promise<Reading> {
+  if (asInstance === undefined) return reading;
+  const { args, command } = asInstance;
+  let chosen: Reading = reading;
+  command.action(async (service: string) => {
     const context = contextOf(command, io);
-    const isStale = command.getOptionValue('stale') === true || command.name() === 'trace';
-    isInstance = await withClient(
-      context,
-      async (client) =>
-        (await isKnown(client, context.namespace, first, isStale)) && !(await isKnown(client, first, second, isStale)),
-    );
+    if (await withClient(context, (client) => isInstance(client, context, command, service))) chosen = asInstance;
   });
-  await program.parseAsync(asInstance.args, { from: 'user' }).catch(() => undefined);
-  return isInstance ? asInstance.args : args;
+  await program.parseAsync(args, { from: 'user' }).catch((error: unknown) => {
+    // Other mistakes show again when the command runs.
+    if (error instanceof ClientError && !['INVALID_ARGUMENT', 'PERMISSION_DENIED'].includes(error.code)) throw error;
+  });
+  return chosen;
+}
+
+async function isInstance(
+  client: RollcallClient,
+  { namespace }: CliContext,
+  command: Command,
+  service: string,
+): Promise<boolean> {
+  const { id, stale = command.name() === 'trace' } = command.opts<{ id: string; stale?: boolean }>();
+  const read = { namespace, id, consistency: stale ? 'stale' : 'linearizable' } as const;
+  if ((await client.history({ ...read, service, limit: 1 })).changes.length > 0) return true;
+  // The history forgets old changes.
+  return (await client.explain(service, read)).instances.length > 0;
 }
 
 function valueOf(args: readonly string[], option: string): string | undefined {

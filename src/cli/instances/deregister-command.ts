@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
-import type { CliIo } from '../context.ts';
+import { type CliIo, typedName } from '../context.ts';
 import { inNamespace } from './all-namespaces.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
 import { checkAsMember, checkGivenService } from './instance-options.ts';
@@ -57,11 +57,12 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
         if (!result.existed) await warnOfNoMatch(client, context, service, { id });
         return [origins, result] as const;
       });
+      const name = `${typedName(context, service)}/${id}`;
       if (origin !== undefined)
         output.message(`it is a copy, which a sync makes again; remove the original: ${origin}`);
       if (output.format === 'json') {
         await output.json('rollcall.deregister.v1', { namespace, service, id, existed, ...writtenBy(header) });
-      } else if (existed) await output.lines([`deregistered ${service}/${id}: revision ${header.revision}`]);
-      if (!existed) output.message(`${service}/${id} was not registered; nothing changed${inNamespace(namespace)}`);
+      } else if (existed) await output.lines([`deregistered ${name}: revision ${header.revision}`]);
+      if (!existed) output.message(`${name} was not registered; nothing changed${inNamespace(namespace)}`);
     });
 }

@@ -17,10 +17,9 @@ import type {
 } from '../../client/types.ts';
 import type { Place, PlaceKind } from '../../domain/instances/host.ts';
 import { drainText, placeSelector, stateText } from '../../format/callable-text.ts';
-import { shortName } from '../../format/map-text.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { openProblems, tryProblems } from '../cluster/problem-list.ts';
-import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, listedName, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { listWords } from '../habits/spellings.ts';
 import type { Column, Output } from '../output/output.ts';
@@ -71,7 +70,6 @@ function exceptionColumns(kind: PlaceKind, rows: readonly Row[]): Column<Row>[] 
 }
 
 const instanceColumns: readonly Column<Instance>[] = [
-  { title: 'SERVICE', cell: ({ namespace, service }) => shortName(`${namespace}/${service}`) },
   { title: 'ID', cell: ({ id }) => id },
   { title: 'STATE', cell: stateText },
   { title: 'VERSION', cell: ({ version }) => version },
@@ -214,10 +212,11 @@ async function showPlace(
 }
 
 async function showInstances(
-  { output }: CliContext,
+  context: CliContext,
   found: InstancesFound,
   known: Pick<ProblemsListed, 'gaps' | 'problems'> = { problems: [], gaps: [] },
 ): Promise<void> {
+  const { output } = context;
   const { header, hostDrain, instances, services, zoneDrain } = found;
   const drain = hostDrain ?? zoneDrain;
   const total = services.reduce((sum, each) => sum + each.instances, 0);
@@ -232,13 +231,12 @@ async function showInstances(
       ...known,
     });
   }
+  const serviceColumn: Column<Instance> = { title: 'SERVICE', cell: (each) => listedName(context, each) };
   if (total === 0) output.message(`no ${missing > 0 ? 'registered ' : ''}instance matches`);
-  else await output.columns(instanceColumns, instances, false);
+  else await output.columns([serviceColumn, ...instanceColumns], instances, false);
   const notes = services
     .filter((each) => each.missing > 0)
-    .map(
-      (each) => `${shortName(`${each.namespace}/${each.service}`)} has ${counted(each.missing, 'missing instance')}`,
-    );
+    .map((each) => `${listedName(context, each)} has ${counted(each.missing, 'missing instance')}`);
   if (drain !== undefined)
     notes.push(
       printable(`the whole ${hostDrain ? 'host' : 'zone'} is ${drainText(drain, new SystemClock().wallMs())}`),

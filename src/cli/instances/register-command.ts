@@ -5,7 +5,7 @@ import { ClientError } from '../../client/client-error.ts';
 import { clientLimits } from '../../client/limits.ts';
 import { encodedSpec } from '../../client/session/session-operations.ts';
 import type { Endpoint, InstanceInput, Lifetime, Registered, RegisterOptions } from '../../client/types.ts';
-import type { CliContext, CliIo } from '../context.ts';
+import { type CliContext, type CliIo, typedName } from '../context.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { InstanceFlags } from './instance-options.ts';
@@ -106,10 +106,11 @@ async function register(client: RollcallClient, context: CliContext, options: Re
 }
 
 async function report(
-  { output }: CliContext,
+  context: CliContext,
   instance: InstanceInput,
   response: Omit<Registered, 'id' | 'endpoints'>,
 ): Promise<void> {
+  const { output } = context;
   const { namespace = 'default', service, id } = instance;
   const { header, incarnation, leaseId, ttlMs, replaced } = response;
   if (output.format === 'json') {
@@ -118,7 +119,9 @@ async function report(
     return;
   }
   const how = replaced ? 'took over' : 'registered';
-  await output.lines([`${how} ${service}/${id}: incarnation ${incarnation}, revision ${header.revision}`]);
+  await output.lines([
+    `${how} ${typedName(context, service)}/${id}: incarnation ${incarnation}, revision ${header.revision}`,
+  ]);
 }
 
 async function printRequest({ output }: CliContext, { instance, lifetime, ifAbsent }: RegisterOptions): Promise<void> {
@@ -146,7 +149,7 @@ async function keep(
   { instance, ifAbsent = false, ttlMs }: RegisterOptions & { readonly ttlMs: number },
 ): Promise<void> {
   const { io, output, timeoutMs } = context;
-  const name = `${instance.service}/${instance.id}`;
+  const name = `${typedName(context, instance.service)}/${instance.id}`;
   const interrupted = io.interrupted();
   // A session always takes over the id, so `--if-absent` must claim it before.
   if (ifAbsent) await client.register({ instance, lifetime: { ttlMs }, ifAbsent });

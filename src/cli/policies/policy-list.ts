@@ -1,7 +1,7 @@
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { PolicySet, TrafficPolicy } from '../../client/types.ts';
-import type { CliContext } from '../context.ts';
+import { type CliContext, listedName } from '../context.ts';
 import { tableLines } from '../output/output.ts';
 import { changedByText } from '../../format/route-text.ts';
 import { inNamespace, namespaceCells } from '../instances/all-namespaces.ts';
@@ -98,8 +98,8 @@ export function inListedNamespace<T extends Named>(context: CliContext, all: rea
 }
 
 /** The service, and with --all-namespaces its namespace in a column before it. */
-export function serviceCells({ allNamespaces }: CliContext, named: Named): readonly string[] {
-  return allNamespaces === true ? [named.namespace, named.service] : [serviceText(named)];
+export function serviceCells(context: CliContext, named: Named): readonly string[] {
+  return context.allNamespaces === true ? [named.namespace, named.service] : [listedName(context, named)];
 }
 
 /** `web`, or `shop/web`. */

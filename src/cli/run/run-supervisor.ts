@@ -9,7 +9,7 @@ import { downReason } from './down-reason.ts';
 import type { Check } from './local-check.ts';
 import { addressOf, runCheck, targetOf } from './local-check.ts';
 import { ChildCommand } from './child-command.ts';
-import { type CliContext, clockOf, type PassedSignal } from '../context.ts';
+import { type CliContext, clockOf, type PassedSignal, typedName } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { Change, RunConfig } from './run-config.ts';
 import { drainInstance, ignoreRejection } from './run-drain.ts';
@@ -60,7 +60,7 @@ export class Supervisor {
     this.#context = context;
     this.#clock = clockOf(context);
     this.#client = client;
-    this.#name = `${instance.service}/${instance.id}`;
+    this.#name = `${typedName(context, instance.service)}/${instance.id}`;
     this.#presence = this.#newPresence(instance);
   }
 

@@ -25,16 +25,36 @@ beforeAll(async () => {
   await run('route -n routed web v2=10');
 });
 
-it('accepts SERVICE/ID, unless a namespace has a service of that name', async () => {
+it('reads a name of two parts as an instance if there is or was one', async () => {
   const own = await startCluster();
-  for (const name of ['default/web/a', 'default/web/b', 'default/web/c', 'web/b/x'])
+  for (const name of ['default/my_db/Host:1', 'default/web/a', 'default/web/b', 'web/a/x', 'web/c/x'])
     await own.must(`register ${name} --endpoint main=http://127.0.0.1:1 --persistent`);
-  await own.must('drain web/c');
+  expect(await own.must('drain my_db/Host:1')).toContain('drained my_db/Host:1: 1 instance');
   expect(await own.must('deregister web/a')).toContain('deregistered web/a');
   expect(await own.must('history web/a')).toContain('deregistered');
-  expect(await own.cli('deregister web/b')).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('--id') });
-  expect(JSON.parse(await own.must('resolve web -o json'))).toMatchObject({ endpoints: [{ id: 'b' }] });
+  expect(await own.must('discover web -o name')).toBe('b\n');
+  expect(await own.must('explain web/c')).toMatch(/^x /m);
+  const note = expect.stringContaining('web/c was read as NAMESPACE/SERVICE');
+  expect(await own.cli('deregister web/c')).toMatchObject({ exitCode: 2, stderr: note });
+  await own.stop();
+  expect(await own.cli('deregister web/b -o json')).toMatchObject({
+    exitCode: 5,
+    stderr: expect.stringMatching(/^\{/),
+  });
 });
+
+it('prints names that mean the same when they are typed again', async () => {
+  expect(await run('drain shop/web/next')).toContain('drained shop/web/next:');
+  expect(await run('drain shop/web/next --undo')).toContain('the drain of shop/web/next:');
+  expect(await cells('hosts 127.0.0.1 -n shop')).toEqual(expect.arrayContaining(['default/web a', 'shop/web b']));
+});
+
+it.each(['drains shop/web -A', 'drains shop/web/b', 'drains shop/web -n default', 'deregister shop/web/b -n default'])(
+  'rejects the name in `%s`',
+  async (line) => {
+    expect(await cluster.cli(line)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('does not fit') });
+  },
+);
 
 it('accepts SERVICE/ID without a leader, from a user of one namespace', async () => {
   const own = await startCluster({ size: 2 });
