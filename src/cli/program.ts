@@ -36,13 +36,8 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   const parser = (): Command => buildProgram(silent, { args: typed, command, quietErrors: true, done: () => {} });
   const spelled = (known: Command = parser()): Spelled => spelledOut(known, typed, command !== undefined);
   const known = mayNeedSpelling(typed) ? parser() : undefined;
-  let reading: Reading = { args: typed };
-  try {
-    if (known !== undefined) reading = await chosenReading(spelled(known), known, silent);
-  } catch (error) {
-    return report(error, started, { format: wantedFormat(spelled().args, started), takesStale: false });
-  }
-  const { args: own, namePrefix, note } = reading;
+  const reading: Reading = known === undefined ? { args: typed } : await chosenReading(spelled(known), known, silent);
+  const { args: own, failure, namePrefix, note } = reading;
   // Suggested commands must include both, or they would change a key or service somewhere else.
   const place = ['--context', '--namespace'].flatMap((option) => {
     const value = givenOption(own, option);
@@ -61,6 +56,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   });
   program.hook('preAction', (_, action) => {
     takesStale = action.options.some(({ long }) => long === '--stale') && action.getOptionValue('stale') !== true;
+    if (failure !== undefined) throw failure;
     applyOutputOption(action);
     return readVerb(action, io);
   });
@@ -231,13 +227,13 @@ function dashedExample(args: readonly string[], error: unknown): string | undefi
 interface Circumstances {
   readonly format: ErrorFormat;
   /** How a name was read, for an error that may follow from that. */
-  readonly note?: string | undefined;
+  readonly note: string | undefined;
   /** From `habitHint`. */
-  readonly instead?: string | undefined;
+  readonly instead: string | undefined;
   /** The command supports --stale, and it was not given. */
   readonly takesStale: boolean;
   /** The example to show if `--` is missing. */
-  readonly dashed?: string | undefined;
+  readonly dashed: string | undefined;
 }
 
 /** Prints the failure of a command and returns its exit code. */

@@ -32,10 +32,11 @@ export class RegistryLock {
    * lock, and waits.
    */
   async acquire(signal: AbortSignal): Promise<Lock> {
-    if (this.#config.kind === 'docker') this.#engine ??= await engineName(this.#config, signal);
+    const isDocker = this.#config.kind === 'docker';
+    if (isDocker) this.#engine ??= await engineName(this.#config, signal);
     const reason = this.#engine ?? processName;
-    const held = this.#engine === undefined ? undefined : await this.#listed(signal);
-    if (held?.holder.reason === reason && held.fence <= this.#lastFence)
+    const held = isDocker ? await this.#listed(signal) : undefined;
+    if (held !== undefined && [reason, processName].includes(held.holder.reason) && held.fence <= this.#lastFence)
       await this.#client.revokeLease({ leaseId: held.holder.leaseId, reason: 'the sync has restarted', signal });
     const lock = await this.#client.lock(this.#config.name, { namespace: syncNamespace, reason, signal });
     this.#lastFence = lock.fence;

@@ -1,10 +1,12 @@
 // Lets commands accept the names that others print: NAMESPACE/SERVICE, NAMESPACE/SERVICE/ID and SERVICE/ID, and what
 // -A lists.
+import { isDeepStrictEqual } from 'node:util';
 import { type Command, Option } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { type CliContext, type CliIo, contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { recentChanges } from '../instances/recent-changes.ts';
 
 /** No part of these names can have a slash. */
 export const slashedName = /^([a-z0-9._-]+)\/([^/]+)(?:\/([^/]+))?$/;
@@ -19,11 +21,19 @@ export interface Reading {
   readonly namePrefix?: string;
   /** Explains this reading, if the command fails with it. */
   readonly note?: string;
+  /** The cluster could not say which reading is meant, so the command must not run. */
+  readonly failure?: ClientError;
 }
 
 export interface Readings extends Reading {
   /** The other reading of a name with two parts. */
   readonly asInstance?: Reading & { readonly command: Command };
+}
+
+interface InstanceFlags {
+  readonly id: string;
+  readonly stale?: boolean;
+  readonly minRevision?: number;
 }
 
 /** For names that -A lists, where a slash could have another meaning. `readNames` consumes the option if it fits. */
@@ -62,8 +72,10 @@ export function readNames(command: Command, args: readonly string[], at: number)
       : { args };
   if (third !== undefined) return takesId ? inNamespace(`--id=${third}`) : { args };
   if (!takesId || registering.includes(command.name())) return inNamespace();
+  const instanceArgs = args.toSpliced(at, 1, first, `--id=${second}`);
+  if ((namespace ?? first) !== first) return { args: instanceArgs };
   const note = `${first}/${second} was read as NAMESPACE/SERVICE, since you can see no instance of that name`;
-  return { ...inNamespace(), note, asInstance: { command, args: args.toSpliced(at, 1, first, `--id=${second}`) } };
+  return { ...inNamespace(), note, asInstance: { command, args: instanceArgs } };
 }
 
 /** Rejects a name that `readNames` has left whole. Some commands would look for a service with a slash, and find none. */
@@ -75,10 +87,9 @@ export function checkServiceName({ args: [name = ''], registeredArguments }: Com
 }
 
 /**
- * A name with two parts is SERVICE/ID if the user can see such an instance, now or in the history.
+ * A name with two parts is SERVICE/ID if the user can see such an instance, its drain or its history.
  *
  * @param program The one that the readings came from. It must be silent and disposable: this replaces an action.
- * @throws ClientError if the cluster does not respond.
  */
 export async function chosenReading(
   { asInstance, ...reading }: Readings,
@@ -94,7 +105,8 @@ export async function chosenReading(
   });
   await program.parseAsync(args, { from: 'user' }).catch((error: unknown) => {
     // Other mistakes show again when the command runs.
-    if (error instanceof ClientError && !['INVALID_ARGUMENT', 'PERMISSION_DENIED'].includes(error.code)) throw error;
+    if (error instanceof ClientError && !['INVALID_ARGUMENT', 'PERMISSION_DENIED'].includes(error.code))
+      chosen = { args, failure: error };
   });
   return chosen;
 }
@@ -105,11 +117,11 @@ async function isInstance(
   command: Command,
   service: string,
 ): Promise<boolean> {
-  const { id, stale = command.name() === 'trace' } = command.opts<{ id: string; stale?: boolean }>();
-  const read = { namespace, id, consistency: stale ? 'stale' : 'linearizable' } as const;
-  if ((await client.history({ ...read, service, limit: 1 })).changes.length > 0) return true;
-  // The history forgets old changes.
-  return (await client.explain(service, read)).instances.length > 0;
+  const { id, minRevision, stale = command.name() === 'trace' } = command.opts<InstanceFlags>();
+  const read = { namespace, id, minRevision, consistency: stale ? 'stale' : 'linearizable' } as const;
+  const { drains, instances } = await client.explain(service, read);
+  if (instances.length > 0 || drains.some(({ selector }) => isDeepStrictEqual(selector, { id }))) return true;
+  return (await recentChanges(client, { ...read, service, limit: 1, sinceTimeMs: 0 })).changes.length > 0;
 }
 
 function valueOf(args: readonly string[], option: string): string | undefined {

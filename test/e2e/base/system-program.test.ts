@@ -32,9 +32,12 @@ function run(then = '', flags: readonly string[] = []): string {
 const keep = "process.on('exit', () => require('node:fs').writeFileSync(`${file}.cache`, running.cache()));";
 const record = (): string => run(`const file = ${JSON.stringify(program)}; ${keep}`);
 
-it.each(['cli/main', 'cli/member', 'cli/agent', 'server/consensus-worker'])('%s is built as ASCII', (name) => {
-  expect(isAscii(readFileSync(join(root, `dist/${name}.cjs`)))).toBe(true);
-});
+it.each(['cli/main', 'cli/member', 'cli/agent', 'server/consensus-worker', 'server/reader-worker'])(
+  '%s is built as ASCII',
+  (name) => {
+    expect(isAscii(readFileSync(join(root, `dist/${name}.cjs`)))).toBe(true);
+  },
+);
 
 describe('runProgram', () => {
   it('uses the code cache only for the source that it was built from', () => {

@@ -36,6 +36,9 @@ it('reads a name of two parts as an instance if there is or was one', async () =
   expect(await own.must('explain web/c')).toMatch(/^x /m);
   const note = expect.stringContaining('web/c was read as NAMESPACE/SERVICE');
   expect(await own.cli('deregister web/c')).toMatchObject({ exitCode: 2, stderr: note });
+  await own.must('drain web --id next');
+  expect(await own.must('drain web/next --undo')).toContain('ended the drain');
+  expect((await own.cli('deregister web/b -n other')).stderr).toContain('nothing changed in namespace other');
   await own.stop();
   expect(await own.cli('deregister web/b -o json')).toMatchObject({
     exitCode: 5,

@@ -29,7 +29,7 @@ export function addressOf(container: Container, port: number, surroundings: Surr
   const { Labels } = container.Config;
   const labelled = Labels['rollcall.network'];
   if (labelled === undefined && owner.HostConfig.NetworkMode === 'host') {
-    if (hostAddress !== '') return { address: hostAddress, port, pool: publishedPool(String(port)) };
+    if (hostAddress !== '') return { address: hostAddress, port, pool: publishedPool(hostAddress, String(port)) };
     return { reason: "it uses the host's network; start the sync with --host-address" };
   }
   if (labelled === undefined && hostAddress !== '') return publishedAt(owner, port, hostAddress);
@@ -45,7 +45,7 @@ export function addressOf(container: Container, port: number, surroundings: Surr
     const id = shortId(owner.Id);
     // The engines of other hosts may not know the id.
     const isInDns = hostAddress === '' && [...Aliases, ...DNSNames].includes(id);
-    const pool = { place: `the network ${chosen}`, first: port, last: port, isChecked: isInDns };
+    const pool = { place: `the network ${chosen}`, first: port, last: port };
     return { address, port, pool, ...(isInDns && { name: containerEndpointName(id) }) };
   };
   const shared = [...addressesOf(own && ownerOf(own, containers)).keys()];
@@ -94,9 +94,11 @@ function publishedAt({ HostConfig, NetworkSettings }: Container, port: number, h
   const chosen =
     bindings.find(({ address }) => address === hostAddress) ?? bindings.find(({ address }) => !isLoopback(address));
   if (chosen !== undefined) {
-    const requested = (HostConfig.PortBindings[`${port}/tcp`] ?? []).map(({ HostPort }) => publishedPool(HostPort));
+    const requested = (HostConfig.PortBindings[`${port}/tcp`] ?? []).map(({ HostPort }) =>
+      publishedPool(chosen.address, HostPort),
+    );
     const pool = requested.find(({ first, last }) => first <= chosen.port && chosen.port <= last);
-    return { ...chosen, pool: pool ?? publishedPool('') };
+    return { ...chosen, pool: pool ?? publishedPool(chosen.address, '') };
   }
   const state = bindings.length === 0 ? 'is not published' : 'is published only on loopback';
   return { reason: `its port ${port} ${state}; publish it on ${hostAddress}, or on all addresses` };
