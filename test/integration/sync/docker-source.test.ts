@@ -83,9 +83,16 @@ const at = (port: number, requested = ''): Partial<MockContainer> => ({ publishe
 it.each<[string, Partial<MockContainer>, Partial<MockContainer>, string, string?]>([
   ['one port', {}, {}, '', 'the network shop_default'],
   ['two ports', {}, { exposed: ['81/tcp'] }, ''],
+  [
+    'a second port of a container that is left out',
+    {},
+    { exposed: ['80/tcp', '81/tcp'] },
+    '',
+    'the network shop_default',
+  ],
   ['two networks', {}, { networks: { other: '172.19.0.2' } }, ''],
   ['random published ports', at(32_768), at(32_769), '10.0.0.7', '10.0.0.7'],
-  ['overlapping ranges', at(8000, '8000-8010'), at(8011, '8010-8019'), '10.0.0.7', '10.0.0.7'],
+  ['overlapping ranges', at(8010, '8000-8010'), at(8011, '8010-8019'), '10.0.0.7', '10.0.0.7'],
   ['separate ranges', at(8000, '8000-8009'), at(8010, '8010-8019'), '10.0.0.7'],
   ['a fixed and a random port', at(8000, '8000'), at(32_768), '10.0.0.7'],
 ])('notes whether an old address can lead to another service, with %s', async (_, web, cart, hostAddress, place) => {

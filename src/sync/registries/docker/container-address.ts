@@ -4,7 +4,6 @@ import { isLoopback } from '../../../base/net/loopback.ts';
 import { containerEndpointName } from '../../../domain/instances/container-endpoint.ts';
 import { networkOwnerOf } from './container-watch.ts';
 import { type Container, shortId } from './docker-api.ts';
-import { type PortPool, publishedPool } from './shared-ports.ts';
 
 export interface Surroundings {
   /** All known containers, by id. */
@@ -19,8 +18,7 @@ export interface Surroundings {
 type Attachment = Container['NetworkSettings']['Networks'][string];
 
 export type Reached =
-  | { readonly address: string; readonly port: number; readonly name?: string; readonly pool: PortPool }
-  | { readonly reason: string };
+  { readonly address: string; readonly port: number; readonly name?: string } | { readonly reason: string };
 
 export function addressOf(container: Container, port: number, surroundings: Surroundings): Reached {
   const { containers, hostAddress, network, own } = surroundings;
@@ -29,7 +27,7 @@ export function addressOf(container: Container, port: number, surroundings: Surr
   const { Labels } = container.Config;
   const labelled = Labels['rollcall.network'];
   if (labelled === undefined && owner.HostConfig.NetworkMode === 'host') {
-    if (hostAddress !== '') return { address: hostAddress, port, pool: publishedPool(hostAddress, String(port)) };
+    if (hostAddress !== '') return { address: hostAddress, port };
     return { reason: "it uses the host's network; start the sync with --host-address" };
   }
   if (labelled === undefined && hostAddress !== '') return publishedAt(owner, port, hostAddress);
@@ -38,15 +36,13 @@ export function addressOf(container: Container, port: number, surroundings: Surr
   const names = [...addresses.keys()];
   if (names.length === 0) return { reason: 'it has no IPv4 address; connect it to a network' };
   const first = (candidates: readonly string[], reason: string): Reached => {
-    const chosen = candidates.find((name) => addresses.has(name)) ?? '';
-    const found = addresses.get(chosen);
+    const [found] = candidates.flatMap((name) => addresses.get(name) ?? []);
     if (found === undefined) return { reason: `${reason}; it is in ${names.join(', ')}` };
     const { Aliases, DNSNames, IPAddress: address } = found;
     const id = shortId(owner.Id);
     // The engines of other hosts may not know the id.
     const isInDns = hostAddress === '' && [...Aliases, ...DNSNames].includes(id);
-    const pool = { place: `the network ${chosen}`, first: port, last: port };
-    return { address, port, pool, ...(isInDns && { name: containerEndpointName(id) }) };
+    return { address, port, ...(isInDns && { name: containerEndpointName(id) }) };
   };
   const shared = [...addressesOf(own && ownerOf(own, containers)).keys()];
   const wanted = labelled ?? network;
@@ -83,7 +79,7 @@ function addressesOf(container: Container | undefined): ReadonlyMap<string, Atta
   return new Map(networks.filter(([, { IPAddress }]) => IPAddress !== ''));
 }
 
-function publishedAt({ HostConfig, NetworkSettings }: Container, port: number, hostAddress: string): Reached {
+function publishedAt({ NetworkSettings }: Container, port: number, hostAddress: string): Reached {
   const bindings = (NetworkSettings.Ports[`${port}/tcp`] ?? [])
     .filter(({ HostIp }) => HostIp === '' || isIPv4(HostIp))
     .map(({ HostIp, HostPort }) => ({
@@ -93,13 +89,6 @@ function publishedAt({ HostConfig, NetworkSettings }: Container, port: number, h
     .sort((a, b) => a.port - b.port);
   const chosen =
     bindings.find(({ address }) => address === hostAddress) ?? bindings.find(({ address }) => !isLoopback(address));
-  if (chosen !== undefined) {
-    const requested = (HostConfig.PortBindings[`${port}/tcp`] ?? []).map(({ HostPort }) =>
-      publishedPool(chosen.address, HostPort),
-    );
-    const pool = requested.find(({ first, last }) => first <= chosen.port && chosen.port <= last);
-    return { ...chosen, pool: pool ?? publishedPool(chosen.address, '') };
-  }
   const state = bindings.length === 0 ? 'is not published' : 'is published only on loopback';
-  return { reason: `its port ${port} ${state}; publish it on ${hostAddress}, or on all addresses` };
+  return chosen ?? { reason: `its port ${port} ${state}; publish it on ${hostAddress}, or on all addresses` };
 }

@@ -4,7 +4,6 @@ import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Original, type SourceRecord, omitted } from '../../connector.ts';
 import { addressOf, type Surroundings } from './container-address.ts';
 import { type Container, oneOffLabel, serviceLabel, shortId } from './docker-api.ts';
-import type { PortPool } from './shared-ports.ts';
 
 interface LabelRule {
   readonly isValid: (value: string) => boolean;
@@ -54,7 +53,7 @@ export function recordOf(
   container: Container,
   isStopping: boolean,
   context: RecordContext,
-): readonly [service: string, record: SourceRecord, pool?: PortPool] {
+): readonly [service: string, record: SourceRecord] {
   const { ExposedPorts, Labels } = container.Config;
   const [id, name] = [shortId(container.Id), container.Name.replace(/^\//, '')];
   const service = Labels[serviceLabel] || name;
@@ -76,13 +75,12 @@ export function recordOf(
   }
   const reached = addressOf(container, Number(port), context);
   if ('reason' in reached) return skipped(reached.reason);
-  const { pool, ...endpoint } = reached;
   const version = Labels['rollcall.version'];
   return [
     service,
     {
       id,
-      endpoints: [{ name: 'main', protocol: Labels['rollcall.protocol'] ?? 'http', ...endpoint }],
+      endpoints: [{ name: 'main', protocol: Labels['rollcall.protocol'] ?? 'http', ...reached }],
       status: isStopping ? 'draining' : statusOf(container),
       place: `container ${name}`,
       version,
@@ -94,7 +92,6 @@ export function recordOf(
         ...(version && { version }),
       },
     },
-    pool,
   ];
 }
 

@@ -67,9 +67,8 @@ export class DockerSource implements Source {
     const { hostAddress, name, network } = this.#remote.config;
     const context = { containers, own: containers.get(ownId ?? ''), hostAddress, name, network };
     const labelled = [...containers.values()].filter(({ Config }) => serviceLabel in Config.Labels);
-    const records = labelled.map((each) => recordOf(each, this.#stopSignals.has(each), context));
-    const services = byService(records.map(([service, record]) => [service, record]));
-    const notes = sharedPortNotes(records.flatMap(([service, , pool]) => (pool ? [[service, pool]] : [])));
+    const services = byService(labelled.map((each) => recordOf(each, this.#stopSignals.has(each), context)));
+    const notes = sharedPortNotes(services, containers, hostAddress);
     const warnings = [...failures].map(([id, problem]) => `the container ${shortId(id)} is left out: ${problem}`);
     if (services.size + failures.size === 0) warnings.push(`no running container has the label ${serviceLabel}`);
     return { kind: 'list', services, warnings, notes };

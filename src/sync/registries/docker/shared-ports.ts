@@ -1,9 +1,12 @@
 // While the sync or a member is down, callers keep their addresses. Docker may give those to other containers, so only
 // a port that no other service can have keeps a call from the wrong service.
+import type { SourceRecord } from '../../connector.ts';
+import { networkOwnerOf } from './container-watch.ts';
+import { type Container, serviceLabel } from './docker-api.ts';
 
-/** The ports that Docker may give to a container, among addresses that it reuses. */
-export interface PortPool {
-  /** Such as `the network shop_default`, or an address of the host. */
+/** The ports that a service can get in a place: `the network NAME`, or an address of the host. */
+interface Claim {
+  readonly service: string;
   readonly place: string;
   readonly first: number;
   readonly last: number;
@@ -13,27 +16,61 @@ export interface PortPool {
 const randomPorts = '32768-60999';
 const namedServicesMax = 3;
 
-/** @param requested As in `docker run --publish`: a port, a range, or nothing for a random port. */
-export function publishedPool(address: string, requested: string): PortPool {
-  const [first = 0, last = first] = (requested === '' || requested === '0' ? randomPorts : requested)
-    .split('-')
-    .map(Number);
-  return { place: address, first, last };
+/** One note for each group of services in which one can get the registered address of another. */
+export function sharedPortNotes(
+  services: ReadonlyMap<string, readonly SourceRecord[]>,
+  containers: ReadonlyMap<string, Container>,
+  hostAddress: string,
+): readonly string[] {
+  const all = [...containers.values()];
+  const claims = all.flatMap((each) => claimsOf(each, containers.get(networkOwnerOf(each) ?? '') ?? each, hostAddress));
+  const networks = new Map(
+    all.flatMap(({ NetworkSettings }) =>
+      Object.entries(NetworkSettings.Networks).map(
+        ([name, { IPAddress }]) => [IPAddress, `the network ${name}`] as const,
+      ),
+    ),
+  );
+  const notes = new Set<string>();
+  for (const [service, records] of services) {
+    for (const { address, port } of records.flatMap((each) => ('endpoints' in each ? each.endpoints : []))) {
+      const place = networks.get(address) ?? address;
+      const sharing = claims.filter((each) => each.place === place && each.first <= port && port <= each.last);
+      const names = [...new Set([service, ...sharing.map((each) => each.service)])].sort();
+      if (names.length > 1) notes.add(noteOf(names, place));
+    }
+  }
+  return [...notes];
 }
 
-/** One note for each group of services that can get the same port in one place. */
-export function sharedPortNotes(pools: readonly (readonly [service: string, pool: PortPool])[]): readonly string[] {
-  // If ranges overlap, one has the first port of the other.
-  const starts = new Map(pools.map(([, pool]) => [`${pool.first} ${pool.place}`, pool]));
-  const notes = [...starts.values()].flatMap(({ first: port, place }) => {
-    const sharing = pools.filter(([, each]) => each.place === place && each.first <= port && port <= each.last);
-    const services = [...new Set(sharing.map(([service]) => service))].sort();
-    if (services.length === 1) return [];
-    const named = services.slice(0, namedServicesMax).join(', ') + (services.length > namedServicesMax ? ', ...' : '');
-    return (
-      `${named} can get the same port of ${place}. Give each service its own, or a call can reach the wrong one ` +
-      'while the sync or the member is down; docs/reference/sync.md#reused-addresses says when the gateway prevents that'
-    );
-  });
-  return [...new Set(notes)];
+/** @param owner The container whose network it uses. */
+function claimsOf({ Config }: Container, owner: Container, hostAddress: string): readonly Claim[] {
+  const service = Config.Labels[serviceLabel];
+  if (!service) return [];
+  const claim = (place: string, ports: string): Claim => {
+    const [first = 0, last = first] = ports.split('-').map(Number);
+    return { service, place, first, last };
+  };
+  const { HostConfig, NetworkSettings } = owner;
+  const own = [Config.Labels['rollcall.port'] ?? [], Object.keys(Config.ExposedPorts)].flat();
+  const ports = own.flatMap((each) => /^(\d+)(?:\/tcp)?$/.exec(each)?.[1] ?? []);
+  if (HostConfig.NetworkMode === 'host') return ports.map((port) => claim(hostAddress, port));
+  const published = Object.entries(NetworkSettings.Ports).flatMap(([port, assigned]) =>
+    // `--publish-all` assigns random ports without a request.
+    port.endsWith('/tcp') ? (HostConfig.PortBindings[port] ?? assigned.map((each) => ({ ...each, HostPort: '' }))) : [],
+  );
+  return [
+    ...Object.keys(NetworkSettings.Networks).flatMap((name) => ports.map((port) => claim(`the network ${name}`, port))),
+    ...published.map(({ HostIp, HostPort }) =>
+      claim(['', '0.0.0.0'].includes(HostIp) ? hostAddress : HostIp, /^[1-9]/.test(HostPort) ? HostPort : randomPorts),
+    ),
+  ];
+}
+
+function noteOf(services: readonly string[], place: string): string {
+  const named = services.slice(0, namedServicesMax).join(', ') + (services.length > namedServicesMax ? ', ...' : '');
+  return (
+    `${named} can get the same port of ${place}. Give each service its own, or a call can reach the wrong one while ` +
+    'the sync or the member is down; docs/reference/sync.md#reused-addresses says when the gateway prevents that'
+  );
 }
