@@ -6,6 +6,7 @@ import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { type CliContext, type CliIo, contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { ifAvailable, inNamespaces } from '../instances/all-namespaces.ts';
 import { recentChanges } from '../instances/recent-changes.ts';
 
 /** No part of these names can have a slash. */
@@ -21,8 +22,8 @@ export interface Reading {
   readonly namePrefix?: string;
   /** Explains this reading, if the command fails with it. */
   readonly note?: string;
-  /** The cluster could not say which reading is meant, so the command must not run. */
-  readonly failure?: ClientError;
+  /** It is unknown what the name means, so the command must not run. */
+  readonly failure?: Error;
 }
 
 export interface Readings extends Reading {
@@ -73,21 +74,21 @@ export function readNames(command: Command, args: readonly string[], at: number)
   if (third !== undefined) return takesId ? inNamespace(`--id=${third}`) : { args };
   if (!takesId || registering.includes(command.name())) return inNamespace();
   const instanceArgs = args.toSpliced(at, 1, first, `--id=${second}`);
-  if ((namespace ?? first) !== first) return { args: instanceArgs };
-  const note = `${first}/${second} was read as NAMESPACE/SERVICE, since you can see no instance of that name`;
+  if (namespace !== undefined) return namespace === first ? inNamespace() : { args: instanceArgs };
+  const note = `${first}/${second} was read as NAMESPACE/SERVICE; name an instance as NAMESPACE/SERVICE/ID`;
   return { ...inNamespace(), note, asInstance: { command, args: instanceArgs } };
 }
 
 /** Rejects a name that `readNames` has left whole. Some commands would look for a service with a slash, and find none. */
 export function checkServiceName({ args: [name = ''], registeredArguments }: Command): void {
   if (registeredArguments[0]?.name() !== 'service' || !slashedName.test(name)) return;
-  const hint = 'leave out -n and -A if the name has a namespace, and leave out the id unless it replaces --id';
+  const hint = 'a name with a namespace takes no other -n and no -A, and one with an id only replaces --id';
   const message = `the name ${name} does not fit this command or its options`;
   throw new CliError(exitCodes.usage, message, hint, { field: 'service' });
 }
 
 /**
- * A name with two parts is SERVICE/ID if the user can see such an instance, its drain or its history.
+ * A name with two parts is SERVICE/ID only if it can mean nothing else.
  *
  * @param program The one that the readings came from. It must be silent and disposable: this replaces an action.
  */
@@ -101,7 +102,12 @@ export async function chosenReading(
   let chosen: Reading = reading;
   command.action(async (service: string) => {
     const context = contextOf(command, io);
-    if (await withClient(context, (client) => isInstance(client, context, command, service))) chosen = asInstance;
+    const [name, ...others] = await withClient(context, (client) => instancesMeant(client, context, command, service));
+    if (name !== undefined) chosen = asInstance;
+    if (others.length === 0) return;
+    const hint = `write its whole name: ${[name, ...others].join(' or ')}`;
+    const message = 'several namespaces have or had an instance of that name';
+    chosen = { args, failure: new CliError(exitCodes.usage, message, hint, { field: 'service' }) };
   });
   await program.parseAsync(args, { from: 'user' }).catch((error: unknown) => {
     // Other mistakes show again when the command runs.
@@ -111,17 +117,28 @@ export async function chosenReading(
   return chosen;
 }
 
-async function isInstance(
+/** The whole names. None if the command's namespace has no such instance, or a namespace has the service's name. */
+async function instancesMeant(
   client: RollcallClient,
-  { namespace }: CliContext,
+  context: CliContext,
   command: Command,
   service: string,
-): Promise<boolean> {
+): Promise<readonly string[]> {
   const { id, minRevision, stale = command.name() === 'trace' } = command.opts<InstanceFlags>();
-  const read = { namespace, id, minRevision, consistency: stale ? 'stale' : 'linearizable' } as const;
-  const { drains, instances } = await client.explain(service, read);
-  if (instances.length > 0 || drains.some(({ selector }) => isDeepStrictEqual(selector, { id }))) return true;
-  return (await recentChanges(client, { ...read, service, limit: 1, sinceTimeMs: 0 })).changes.length > 0;
+  const consistency = stale ? 'stale' : 'linearizable';
+  const isIn = async (namespace: string): Promise<boolean> => {
+    const read = { namespace, id, minRevision, consistency } as const;
+    const { drains, instances } = await client.explain(service, read);
+    if (instances.length > 0 || drains.some(({ selector }) => isDeepStrictEqual(selector, { id }))) return true;
+    return (await recentChanges(client, { ...read, service, limit: 1, sinceTimeMs: 0 })).changes.length > 0;
+  };
+  if (!(await isIn(context.namespace))) return [];
+  const all = await inNamespaces(client, { ...context, allNamespaces: true }, { consistency }, async (namespace) => ({
+    namespace,
+    hasIt: await ifAvailable(isIn(namespace)),
+  }));
+  if (all.some(({ namespace }) => namespace === service)) return [];
+  return all.filter(({ hasIt }) => hasIt).map(({ namespace }) => `${namespace}/${service}/${id}`);
 }
 
 function valueOf(args: readonly string[], option: string): string | undefined {

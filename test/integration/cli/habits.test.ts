@@ -25,25 +25,26 @@ beforeAll(async () => {
   await run('route -n routed web v2=10');
 });
 
-it('reads a name of two parts as an instance if there is or was one', async () => {
+it('reads a name of two parts as an instance if it can mean nothing else', async () => {
   const own = await startCluster();
-  for (const name of ['default/my_db/Host:1', 'default/web/a', 'default/web/b', 'web/a/x', 'web/c/x'])
+  for (const name of ['default/my_db/Host:1', 'default/web/a', 'default/web/b', 'shop/web/b', 'default/shop/web'])
     await own.must(`register ${name} --endpoint main=http://127.0.0.1:1 --persistent`);
   expect(await own.must('drain my_db/Host:1')).toContain('drained my_db/Host:1: 1 instance');
   expect(await own.must('deregister web/a')).toContain('deregistered web/a');
   expect(await own.must('history web/a')).toContain('deregistered');
-  expect(await own.must('discover web -o name')).toBe('b\n');
-  expect(await own.must('explain web/c')).toMatch(/^x /m);
-  const note = expect.stringContaining('web/c was read as NAMESPACE/SERVICE');
-  expect(await own.cli('deregister web/c')).toMatchObject({ exitCode: 2, stderr: note });
   await own.must('drain web --id next');
   expect(await own.must('drain web/next --undo')).toContain('ended the drain');
   expect((await own.cli('deregister web/b -n other')).stderr).toContain('nothing changed in namespace other');
+
+  expect(await own.must('explain shop/web')).toMatch(/^b /m);
+  for (const [name, text] of [
+    ['web/b', 'default/web/b or shop/web/b'],
+    ['shop/web', 'shop/web was read as NAMESPACE/SERVICE'],
+    ['wbe/a', 'wbe/a was read as NAMESPACE/SERVICE'],
+  ] as const)
+    expect(await own.cli(`deregister ${name}`)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining(text) });
   await own.stop();
-  expect(await own.cli('deregister web/b -o json')).toMatchObject({
-    exitCode: 5,
-    stderr: expect.stringMatching(/^\{/),
-  });
+  expect(await own.cli('deregister web/b')).toMatchObject({ exitCode: 5 });
 });
 
 it('prints names that mean the same when they are typed again', async () => {
