@@ -38,6 +38,7 @@ const failures: readonly (readonly [RegExp, string, string])[] = [
     'the headers of its answer are too large',
     'send fewer, or raise --max-http-header-size of Node',
   ],
+  [/^NO_CONTAINER/, 'its container no longer has that address', 'check that the sync and the member work'],
   [/^HPE_|^HTTPParserError|^ERR_HTTP2_(?:ERROR|SESSION_ERROR)/, 'it speaks another protocol', otherProtocol],
   [
     /^(?:ECONNRESET|EPIPE|UND_ERR_SOCKET)/,

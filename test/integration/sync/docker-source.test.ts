@@ -103,6 +103,22 @@ it.each<[string, Partial<MockContainer>, Partial<MockContainer>, string, string?
   expect(updates[0]).toMatchObject({ notes: expected, warnings: [] });
 });
 
+it('notes the port of a stopped container until it is removed', async () => {
+  docker.set('c', { labels: { 'rollcall.service': 'cart' } });
+  await lineOf({});
+  const expectNotes = (count: number) =>
+    eventually(() => {
+      clock.advance(relistMs);
+      expect([lines()?.length, updates.at(-1)?.notes?.length]).toEqual([1, count]);
+    });
+  docker.set('c', { status: 'exited', networks: { shop_default: '' } });
+  docker.emit('c', 'die');
+  await expectNotes(1);
+  docker.emit('c', 'destroy');
+  docker.delete('c');
+  await expectNotes(0);
+});
+
 describe('labels', () => {
   it('describe the instance, and a container without them is not even inspected', async () => {
     docker.set('plain', { labels: {} });

@@ -43,6 +43,8 @@ export function networkOwnerOf({ HostConfig }: Container): string | undefined {
 export class ContainerWatch {
   /** The running and paused containers, by id. */
   readonly containers = new Map<string, Container>();
+  /** The containers that were seen to stop, and may start again. */
+  readonly stopped = new Map<string, Container>();
   /** Why a container could not be inspected, by id. */
   readonly failures = new Map<string, string>();
   readonly #options: ContainerWatchOptions;
@@ -157,7 +159,10 @@ export class ContainerWatch {
     try {
       const found = await api.inspect(id, signal);
       this.failures.delete(id);
-      return ['running', 'paused'].includes(found?.State.Status ?? '') ? found : undefined;
+      this.stopped.delete(id);
+      if (found === undefined || ['running', 'paused'].includes(found.State.Status)) return found;
+      if (serviceLabel in found.Config.Labels) this.stopped.set(id, found);
+      return undefined;
     } catch (error) {
       // If the engine still responds, only this container is at fault.
       await api.ping(signal);

@@ -55,9 +55,12 @@ function claimsOf({ Config }: Container, owner: Container, hostAddress: string):
   const own = [Config.Labels['rollcall.port'] ?? [], Object.keys(Config.ExposedPorts)].flat();
   const ports = own.flatMap((each) => /^(\d+)(?:\/tcp)?$/.exec(each)?.[1] ?? []);
   if (HostConfig.NetworkMode === 'host') return ports.map((port) => claim(hostAddress, port));
-  const published = Object.entries(NetworkSettings.Ports).flatMap(([port, assigned]) =>
-    // `--publish-all` assigns random ports without a request.
-    port.endsWith('/tcp') ? (HostConfig.PortBindings[port] ?? assigned.map((each) => ({ ...each, HostPort: '' }))) : [],
+  // `--publish-all` assigns random ports without a request.
+  const assigned = Object.entries(NetworkSettings.Ports).map(
+    ([port, bindings]) => [port, bindings.map((each) => ({ ...each, HostPort: '' }))] as const,
+  );
+  const published = Object.entries({ ...Object.fromEntries(assigned), ...HostConfig.PortBindings }).flatMap(
+    ([port, bindings]) => (port.endsWith('/tcp') ? bindings : []),
   );
   return [
     ...Object.keys(NetworkSettings.Networks).flatMap((name) => ports.map((port) => claim(`the network ${name}`, port))),
