@@ -8,10 +8,10 @@ import type { Plugin } from 'esbuild';
  */
 export const asciiOnly: Plugin = {
   name: 'ascii-only',
-  setup: ({ initialOptions, onEnd }) => {
-    onEnd(({ metafile }) => {
+  setup: (build) => {
+    build.onEnd(({ metafile }) => {
       for (const output of Object.keys(metafile?.outputs ?? {})) {
-        const file = resolve(initialOptions.absWorkingDir ?? '', output);
+        const file = resolve(build.initialOptions.absWorkingDir ?? '', output);
         writeFileSync(file, readFileSync(file, 'utf8').replace(/[\u0080-\uffff]/g, escaped));
       }
     });

@@ -26,7 +26,7 @@ export interface CliIo {
   readonly workingDirectory: string;
   /** How the user starts this program: `rollcall`, or `npx rollcall`. */
   readonly programName: string;
-  /** `shop/`, if the user has put that namespace before a name. A message repeats it, so that its name means the same. */
+  /** `shop/`, if a name with a slash stands for that namespace. Messages repeat it, so that their names are whole. */
   readonly namePrefix?: string | undefined;
   /** Absolute path of the launcher; undefined when running from source. */
   readonly launcherPath: string | undefined;
@@ -197,7 +197,7 @@ export function environmentFor(context: CliContext): Readonly<Record<string, str
   };
 }
 
-/** A service of the command's namespace, as the user has named it. */
+/** A service of the command's namespace, with that namespace if the user's name had a slash. */
 export function typedName({ io }: CliContext, service: string): string {
   return `${io.namePrefix ?? ''}${service}`;
 }

@@ -12,7 +12,7 @@ import { fileErrorOf } from './file-error.ts';
 import { namespacedLists, pathOf, spanningLists } from './habits/aliases.ts';
 import { hintFor } from './habits/hints.ts';
 import { readVerb } from './habits/list-words.ts';
-import { checkServiceName, chosenReading, type Reading } from './habits/printed-names.ts';
+import { chosenReading, type Reading, readServiceOrKey } from './habits/printed-names.ts';
 import { mayNeedSpelling, type Spelled, spelledOut } from './habits/spellings.ts';
 import { allFlag, configureHelp, fitted, helpColumns } from './help.ts';
 import { Output } from './output/output.ts';
@@ -137,7 +137,7 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
         throw new CliError(exitCodes.usage, `${action.name()} takes no command after --`, hint);
       }
       checkWindows(action, command !== undefined);
-      checkServiceName(action);
+      readServiceOrKey(action, io.namePrefix);
       const isPlainGateway = action.name() === 'gateway' && action.getOptionValue('config') === undefined;
       if (
         action.parent === program &&

@@ -8,6 +8,7 @@ import { type CliContext, type CliIo, contextOf, withClient } from '../context.t
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { ifAvailable, inNamespaces } from '../instances/all-namespaces.ts';
 import { recentChanges } from '../instances/recent-changes.ts';
+import { isKnown } from './known-service.ts';
 
 /** No part of these names can have a slash. */
 export const slashedName = /^([a-z0-9._-]+)\/([^/]+)(?:\/([^/]+))?$/;
@@ -18,7 +19,7 @@ const registering: readonly string[] = ['register', 'run'];
 
 export interface Reading {
   readonly args: readonly string[];
-  /** `shop/`, if a name began with that namespace. */
+  /** `shop/`, if a name began with that namespace, or was found there. */
   readonly namePrefix?: string;
   /** Explains this reading, if the command fails with it. */
   readonly note?: string;
@@ -49,7 +50,8 @@ export function addQualifiedOption(command: Command, name: 'key' | 'name' | 'id'
 }
 
 /**
- * Moves the namespace and the id of a name into their options, unless those contradict it.
+ * Gives the namespace and the id of a name to their options, unless those contradict it. An argument keeps its
+ * namespace until `readServiceOrKey`, since the rest may look like an option.
  *
  * @param at The position of the command's first argument.
  */
@@ -58,9 +60,9 @@ export function readNames(command: Command, args: readonly string[], at: number)
   const [namespace, id] = [valueOf(args, '--namespace'), valueOf(args, '--id')];
   if (has(qualifiedFlag) && args.includes(qualifiedFlag)) {
     const nameAt = has('--id') ? args.findIndex((arg, i) => args[i - 1] === '--id' || arg.startsWith('--id=')) : at;
-    const [, flag = '', first, rest] = /^(--id=)?([^/]+)\/(.+)$/s.exec(args[nameAt] ?? '') ?? [];
+    const [name = '', flag = '', first, rest] = /^(--id=)?([^/]+)\/(.+)$/s.exec(args[nameAt] ?? '') ?? [];
     if (first === undefined || (namespace ?? first) !== first) return { args };
-    const moved = args.toSpliced(nameAt, 1, `${flag}${rest}`, '--namespace', first);
+    const moved = args.toSpliced(nameAt, 1, has('--id') ? `${flag}${rest}` : name, '--namespace', first);
     return { args: moved.filter((arg) => arg !== qualifiedFlag), namePrefix: `${first}/` };
   }
   if (command.registeredArguments[0]?.name() !== 'service') return { args };
@@ -69,7 +71,7 @@ export function readNames(command: Command, args: readonly string[], at: number)
   const takesId = id === undefined && has('--id');
   const inNamespace = (...more: string[]): Reading =>
     (namespace ?? first) === first
-      ? { args: args.toSpliced(at, 1, second, '--namespace', first, ...more), namePrefix: `${first}/` }
+      ? { args: args.toSpliced(at, 1, `${first}/${second}`, '--namespace', first, ...more), namePrefix: `${first}/` }
       : { args };
   if (third !== undefined) return takesId ? inNamespace(`--id=${third}`) : { args };
   if (!takesId || registering.includes(command.name())) return inNamespace();
@@ -79,9 +81,15 @@ export function readNames(command: Command, args: readonly string[], at: number)
   return { ...inNamespace(), note, asInstance: { command, args: instanceArgs } };
 }
 
-/** Rejects a name that `readNames` has left whole. Some commands would look for a service with a slash, and find none. */
-export function checkServiceName({ args: [name = ''], registeredArguments }: Command): void {
-  if (registeredArguments[0]?.name() !== 'service' || !slashedName.test(name)) return;
+/**
+ * Runs before a command's action, and removes the namespace from its first argument. Rejects a name that `readNames`
+ * could not read: some commands would look for a service with a slash, and find none.
+ */
+export function readServiceOrKey(command: Command, namePrefix: string = ''): void {
+  const [typed = ''] = command.args;
+  const name = typed.startsWith(namePrefix) ? typed.slice(namePrefix.length) : typed;
+  if (name !== typed) command.args[0] = command.processedArgs[0] = name;
+  if (command.registeredArguments[0]?.name() !== 'service' || !slashedName.test(name)) return;
   const hint = 'a name with a namespace takes no other -n and no -A, and one with an id only replaces --id';
   const message = `the name ${name} does not fit this command or its options`;
   throw new CliError(exitCodes.usage, message, hint, { field: 'service' });
@@ -103,7 +111,7 @@ export async function chosenReading(
   command.action(async (service: string) => {
     const context = contextOf(command, io);
     const [name, ...others] = await withClient(context, (client) => instancesMeant(client, context, command, service));
-    if (name !== undefined) chosen = asInstance;
+    if (name !== undefined) chosen = { args, namePrefix: `${context.namespace}/` };
     if (others.length === 0) return;
     const hint = `write its whole name: ${[name, ...others].join(' or ')}`;
     const message = 'several namespaces have or had an instance of that name';
@@ -138,6 +146,8 @@ async function instancesMeant(
     hasIt: await ifAvailable(isIn(namespace)),
   }));
   if (all.some(({ namespace }) => namespace === service)) return [];
+  // A namespace is not listed once it has lost its instances. This fails for an id that no service could have as name.
+  if (!stale && (await isKnown(client, service, id).catch(() => false))) return [];
   return all.filter(({ hasIt }) => hasIt).map(({ namespace }) => `${namespace}/${service}/${id}`);
 }
 

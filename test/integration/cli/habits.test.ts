@@ -29,8 +29,8 @@ it('reads a name of two parts as an instance if it can mean nothing else', async
   const own = await startCluster();
   for (const name of ['default/my_db/Host:1', 'default/web/a', 'default/web/b', 'shop/web/b', 'default/shop/web'])
     await own.must(`register ${name} --endpoint main=http://127.0.0.1:1 --persistent`);
-  expect(await own.must('drain my_db/Host:1')).toContain('drained my_db/Host:1: 1 instance');
-  expect(await own.must('deregister web/a')).toContain('deregistered web/a');
+  expect(await own.must('drain my_db/Host:1')).toContain('drained default/my_db/Host:1: 1 instance');
+  expect(await own.must('deregister web/a')).toContain('deregistered default/web/a');
   expect(await own.must('history web/a')).toContain('deregistered');
   await own.must('drain web --id next');
   expect(await own.must('drain web/next --undo')).toContain('ended the drain');
@@ -43,6 +43,8 @@ it('reads a name of two parts as an instance if it can mean nothing else', async
     ['wbe/a', 'wbe/a was read as NAMESPACE/SERVICE'],
   ] as const)
     expect(await own.cli(`deregister ${name}`)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining(text) });
+  await own.must('deregister shop/web/b');
+  expect(await own.must('history shop/web')).toContain('deregistered');
   await own.stop();
   expect(await own.cli('deregister web/b')).toMatchObject({ exitCode: 5 });
 });
@@ -82,6 +84,9 @@ describe('--all-namespaces', () => {
 
   it('prints names of keys that other commands accept with --qualified', async () => {
     expect(await run('config get --qualified shop/a')).toContain('1');
+    await run('config set --qualified shop/-h 2');
+    expect(await run('config get --qualified shop/-h')).toMatch(/^2$/m);
+    await run('config delete --qualified shop/-h');
     for (const line of ['config delete --qualified a', 'config delete --qualified shop/a -n settings'])
       expect(await cluster.cli(line)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('NAMESPACE/KEY') });
   });

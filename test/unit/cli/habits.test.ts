@@ -26,15 +26,15 @@ describe('spellings', () => {
     ['route rm web', 'route --remove web'],
     ['drain remove web --id a', 'drain --undo web --id a'],
     ['route list web', 'route web'],
-    ['resolve shop/web', 'resolve web --namespace shop'],
-    ['route rm shop/web', 'route --remove web --namespace shop'],
-    ['export istio shop/web', 'export istio web --namespace shop'],
-    ['drain shop/web/a --for 1m', 'drain web --namespace shop --id=a --for 1m'],
-    ['deregister shop/web --id a', 'deregister web --namespace shop --id a'],
-    ['deregister shop/web', 'deregister web --namespace shop'],
+    ['resolve shop/web', 'resolve shop/web --namespace shop'],
+    ['route rm shop/web', 'route --remove shop/web --namespace shop'],
+    ['export istio shop/web', 'export istio shop/web --namespace shop'],
+    ['drain shop/web/a --for 1m', 'drain shop/web --namespace shop --id=a --for 1m'],
+    ['deregister shop/web --id a', 'deregister shop/web --namespace shop --id a'],
+    ['deregister shop/web', 'deregister shop/web --namespace shop'],
     ['drain web --qualified --id shop/a', 'drain web --id a --namespace shop'],
-    ['config get --qualified shop/web/timeout', 'config get web/timeout --namespace shop'],
-    ['lock jobs/nightly --qualified', 'lock nightly --namespace jobs'],
+    ['config get --qualified shop/web/timeout', 'config get shop/web/timeout --namespace shop'],
+    ['lock jobs/nightly --qualified', 'lock jobs/nightly --namespace jobs'],
   ])('`%s` means `%s`', (typed, meant) => {
     expect(spelled(typed)).toBe(meant);
   });
