@@ -34,11 +34,14 @@ export class RegistryLock {
   async acquire(signal: AbortSignal): Promise<Lock> {
     const isDocker = this.#config.kind === 'docker';
     if (isDocker) this.#engine ??= await engineName(this.#config, signal);
-    const reason = this.#engine ?? processName;
     const held = isDocker ? await this.#listed(signal) : undefined;
-    if (held !== undefined && [reason, processName].includes(held.holder.reason) && held.fence <= this.#lastFence)
+    if (held !== undefined && this.#isAbandoned(held))
       await this.#client.revokeLease({ leaseId: held.holder.leaseId, reason: 'the sync has restarted', signal });
-    const lock = await this.#client.lock(this.#config.name, { namespace: syncNamespace, reason, signal });
+    const lock = await this.#client.lock(this.#config.name, {
+      namespace: syncNamespace,
+      reason: this.#engine ?? processName,
+      signal,
+    });
     this.#lastFence = lock.fence;
     return lock;
   }
@@ -46,6 +49,10 @@ export class RegistryLock {
   /** Asks the cluster: a holder learns only with its next renewal that a successor has taken over. */
   async isHeld(): Promise<boolean> {
     return (await this.#listed())?.fence === this.#lastFence;
+  }
+
+  #isAbandoned({ fence, holder }: ListedLock): boolean {
+    return fence === this.#lastFence || (holder.reason === this.#engine && fence < this.#lastFence);
   }
 
   async #listed(signal?: AbortSignal): Promise<ListedLock | undefined> {

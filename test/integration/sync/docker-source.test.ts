@@ -90,13 +90,18 @@ it.each<[string, Partial<MockContainer>, Partial<MockContainer>, string, string?
     '',
     'the network shop_default',
   ],
+  [
+    'a sidecar',
+    { exposed: ['80/tcp', '81/tcp'], labels: { 'rollcall.service': 'web', 'rollcall.port': '80' } },
+    { mode: `container:${idOf('a')}`, networks: {}, exposed: ['81/tcp'] },
+    '',
+  ],
   ['two networks', {}, { networks: { other: '172.19.0.2' } }, ''],
   ['random published ports', at(32_768), at(32_769), '10.0.0.7', '10.0.0.7'],
   ['overlapping ranges', at(8010, '8000-8010'), at(8011, '8010-8019'), '10.0.0.7', '10.0.0.7'],
   ['separate ranges', at(8000, '8000-8009'), at(8010, '8010-8019'), '10.0.0.7'],
   ['a fixed and a random port', at(8000, '8000'), at(32_768), '10.0.0.7'],
 ])('notes whether an old address can lead to another service, with %s', async (_, web, cart, hostAddress, place) => {
-  docker.set('b', web);
   docker.set('c', { ...cart, labels: { 'rollcall.service': 'cart' } });
   await lineOf(web, { hostAddress });
   const expected = place === undefined ? [] : [expect.stringContaining(`cart, web can get the same port of ${place}.`)];

@@ -43,7 +43,7 @@ export function networkOwnerOf({ HostConfig }: Container): string | undefined {
 export class ContainerWatch {
   /** The running and paused containers, by id. */
   readonly containers = new Map<string, Container>();
-  /** The containers that were seen to stop, and may start again. */
+  /** The last descriptions of the containers that were seen to stop, until they are removed. */
   readonly stopped = new Map<string, Container>();
   /** Why a container could not be inspected, by id. */
   readonly failures = new Map<string, string>();
@@ -122,6 +122,7 @@ export class ContainerWatch {
       else this.containers.set(id, withoutNetwork(known, Attributes['name']));
       this.#changed();
     }
+    if (known !== undefined && Action === 'die') this.stopped.set(id, known);
     if (!changes.test(Action)) return;
     const isLabelled = Type === 'container' && serviceLabel in Attributes;
     if (known !== undefined || isLabelled || this.#inspections.has(id)) this.#inBackground(this.#inspect(id));
@@ -159,10 +160,8 @@ export class ContainerWatch {
     try {
       const found = await api.inspect(id, signal);
       this.failures.delete(id);
-      this.stopped.delete(id);
-      if (found === undefined || ['running', 'paused'].includes(found.State.Status)) return found;
-      if (serviceLabel in found.Config.Labels) this.stopped.set(id, found);
-      return undefined;
+      if (found === undefined) this.stopped.delete(id);
+      return ['running', 'paused'].includes(found?.State.Status ?? '') ? found : undefined;
     } catch (error) {
       // If the engine still responds, only this container is at fault.
       await api.ping(signal);

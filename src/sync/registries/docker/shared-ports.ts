@@ -7,6 +7,8 @@ import { type Container, serviceLabel } from './docker-api.ts';
 /** The ports that a service can get in a place: `the network NAME`, or an address of the host. */
 interface Claim {
   readonly service: string;
+  /** The id of the container that has the addresses. */
+  readonly owner: string;
   readonly place: string;
   readonly first: number;
   readonly last: number;
@@ -33,9 +35,12 @@ export function sharedPortNotes(
   );
   const notes = new Set<string>();
   for (const [service, records] of services) {
+    // A sidecar has the same addresses, but cannot take a port that is in use there.
+    const owners = new Set(claims.filter((each) => each.service === service).map(({ owner }) => owner));
+    const others = claims.filter(({ owner }) => !owners.has(owner));
     for (const { address, port } of records.flatMap((each) => ('endpoints' in each ? each.endpoints : []))) {
       const place = networks.get(address) ?? address;
-      const sharing = claims.filter((each) => each.place === place && each.first <= port && port <= each.last);
+      const sharing = others.filter((each) => each.place === place && each.first <= port && port <= each.last);
       const names = [...new Set([service, ...sharing.map((each) => each.service)])].sort();
       if (names.length > 1) notes.add(noteOf(names, place));
     }
@@ -49,7 +54,7 @@ function claimsOf({ Config }: Container, owner: Container, hostAddress: string):
   if (!service) return [];
   const claim = (place: string, ports: string): Claim => {
     const [first = 0, last = first] = ports.split('-').map(Number);
-    return { service, place, first, last };
+    return { service, owner: owner.Id, place, first, last };
   };
   const { HostConfig, NetworkSettings } = owner;
   const own = [Config.Labels['rollcall.port'] ?? [], Object.keys(Config.ExposedPorts)].flat();
