@@ -12,7 +12,7 @@ import { fileErrorOf } from './file-error.ts';
 import { namespacedLists, pathOf, spanningLists } from './habits/aliases.ts';
 import { hintFor } from './habits/hints.ts';
 import { readVerb } from './habits/list-words.ts';
-import { chosenReading, type Reading, readServiceOrKey } from './habits/printed-names.ts';
+import { chosenReading, givenOption, type Reading, readServiceOrKey } from './habits/printed-names.ts';
 import { mayNeedSpelling, type Spelled, spelledOut } from './habits/spellings.ts';
 import { allFlag, configureHelp, fitted, helpColumns } from './help.ts';
 import { Output } from './output/output.ts';
@@ -58,7 +58,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
     takesStale = action.options.some(({ long }) => long === '--stale') && action.getOptionValue('stale') !== true;
     if (failure !== undefined) throw failure;
     applyOutputOption(action);
-    return readVerb(action, io);
+    return namePrefix === undefined ? readVerb(action, io) : undefined;
   });
   try {
     checkArgumentText(own);
@@ -195,15 +195,6 @@ function habitHint({ code, message }: CommanderError, words: readonly string[]):
   if (/unknown option '(?:-w|--watch)'/.test(message)) return 'use `rollcall watch SERVICE`, or `rollcall top`';
   if (message.includes("unknown option '--current'")) return 'leave it out: the current context is the default';
   return /argument '(?:jsonpath|go-template|custom-columns)/.test(message) ? 'pipe --output json into jq' : undefined;
-}
-
-/** The last value of a global option, before anything is parsed. */
-function givenOption(args: readonly string[], name: string): string | undefined {
-  const given = args.flatMap((arg, i) => {
-    if (arg === name) return [args[i + 1] ?? ''];
-    return arg.startsWith(`${name}=`) ? [arg.slice(name.length + 1)] : [];
-  });
-  return given.at(-1);
 }
 
 /** Usage examples of the commands that run a child process. */

@@ -57,7 +57,7 @@ export function addQualifiedOption(command: Command, name: 'key' | 'name' | 'id'
  */
 export function readNames(command: Command, args: readonly string[], at: number): Readings {
   const has = (flag: string): boolean => command.options.some(({ long }) => long === flag);
-  const [namespace, id] = [valueOf(args, '--namespace'), valueOf(args, '--id')];
+  const [namespace, id] = [givenOption(args, '--namespace'), givenOption(args, '--id')];
   if (has(qualifiedFlag) && args.includes(qualifiedFlag)) {
     const nameAt = has('--id') ? args.findIndex((arg, i) => args[i - 1] === '--id' || arg.startsWith('--id=')) : at;
     const [name = '', flag = '', first, rest] = /^(--id=)?([^/]+)\/(.+)$/s.exec(args[nameAt] ?? '') ?? [];
@@ -143,14 +143,25 @@ async function instancesMeant(
   if (!(await isIn(context.namespace))) return [];
   const all = await inNamespaces(client, { ...context, allNamespaces: true }, { consistency }, async (namespace) => ({
     namespace,
-    hasIt: await ifAvailable(isIn(namespace)),
+    hasIt: namespace === context.namespace || (await ifAvailable(isIn(namespace))),
   }));
   if (all.some(({ namespace }) => namespace === service)) return [];
-  // A namespace is not listed once it has lost its instances. This fails for an id that no service could have as name.
-  if (!stale && (await isKnown(client, service, id).catch(() => false))) return [];
+  // A namespace is not listed once it has lost its instances.
+  if (!stale && (await isKnown(client, service, id).catch(unlessInvalid))) return [];
   return all.filter(({ hasIt }) => hasIt).map(({ namespace }) => `${namespace}/${service}/${id}`);
 }
 
-function valueOf(args: readonly string[], option: string): string | undefined {
-  return args.find((_, i) => args[i - 1] === option) ?? args.find((arg) => arg.startsWith(`${option}=`))?.split('=')[1];
+/** Many ids are not valid as the name of a service. */
+function unlessInvalid(error: unknown): false {
+  if (error instanceof ClientError && error.code === 'INVALID_ARGUMENT') return false;
+  throw error;
+}
+
+/** The last value of an option, before anything is parsed. */
+export function givenOption(args: readonly string[], name: string): string | undefined {
+  const given = args.flatMap((arg, i) => {
+    if (arg === name) return [args[i + 1] ?? ''];
+    return arg.startsWith(`${name}=`) ? [arg.slice(name.length + 1)] : [];
+  });
+  return given.at(-1);
 }
