@@ -98,7 +98,7 @@ it.each<[string, Partial<MockContainer>, Partial<MockContainer>, string, string?
   ],
   ['two networks', {}, { networks: { other: '172.19.0.2' } }, ''],
   ['random published ports', at(32_768), at(32_769), '10.0.0.7', '10.0.0.7'],
-  ['overlapping ranges', at(8010, '8000-8010'), at(8011, '8010-8019'), '10.0.0.7', '10.0.0.7'],
+  ['a port in the range of another', at(8010, '8000-8010'), at(8011, '8010-8019'), '10.0.0.7', '10.0.0.7'],
   ['separate ranges', at(8000, '8000-8009'), at(8010, '8010-8019'), '10.0.0.7'],
   ['a fixed and a random port', at(8000, '8000'), at(32_768), '10.0.0.7'],
 ])('notes whether an old address can lead to another service, with %s', async (_, web, cart, hostAddress, place) => {
@@ -117,6 +117,8 @@ it('notes the port of a stopped container until it is removed', async () => {
       expect([lines()?.length, updates.at(-1)?.notes?.length]).toEqual([1, count]);
     });
   docker.set('c', { status: 'exited', networks: { shop_default: '' } });
+  // Newer engines send these in this order.
+  docker.emit('c', 'disconnect', { name: 'shop_default' });
   docker.emit('c', 'die');
   await expectNotes(1);
   docker.emit('c', 'destroy');

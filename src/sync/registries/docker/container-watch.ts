@@ -43,8 +43,8 @@ export function networkOwnerOf({ HostConfig }: Container): string | undefined {
 export class ContainerWatch {
   /** The running and paused containers, by id. */
   readonly containers = new Map<string, Container>();
-  /** The last descriptions of the containers that were seen to stop, until they are removed. */
-  readonly stopped = new Map<string, Container>();
+  /** The last inspection of each container, which stays after its stop until it is removed. */
+  readonly inspected = new Map<string, Container>();
   /** Why a container could not be inspected, by id. */
   readonly failures = new Map<string, string>();
   readonly #options: ContainerWatchOptions;
@@ -122,7 +122,6 @@ export class ContainerWatch {
       else this.containers.set(id, withoutNetwork(known, Attributes['name']));
       this.#changed();
     }
-    if (known !== undefined && Action === 'die') this.stopped.set(id, known);
     if (!changes.test(Action)) return;
     const isLabelled = Type === 'container' && serviceLabel in Attributes;
     if (known !== undefined || isLabelled || this.#inspections.has(id)) this.#inBackground(this.#inspect(id));
@@ -160,7 +159,8 @@ export class ContainerWatch {
     try {
       const found = await api.inspect(id, signal);
       this.failures.delete(id);
-      if (found === undefined) this.stopped.delete(id);
+      if (found === undefined) this.inspected.delete(id);
+      else this.inspected.set(id, found);
       return ['running', 'paused'].includes(found?.State.Status ?? '') ? found : undefined;
     } catch (error) {
       // If the engine still responds, only this container is at fault.

@@ -63,12 +63,12 @@ export class DockerSource implements Source {
     return undefined;
   }
 
-  #listOf({ containers, failures, stopped }: ContainerWatch, ownId: string | undefined): SourceUpdate {
+  #listOf({ containers, failures, inspected }: ContainerWatch, ownId: string | undefined): SourceUpdate {
     const { hostAddress, name, network } = this.#remote.config;
     const context = { containers, own: containers.get(ownId ?? ''), hostAddress, name, network };
     const labelled = [...containers.values()].filter(({ Config }) => serviceLabel in Config.Labels);
     const services = byService(labelled.map((each) => recordOf(each, this.#stopSignals.has(each), context)));
-    const notes = sharedPortNotes(services, new Map([...stopped, ...containers]), hostAddress);
+    const notes = sharedPortNotes(services, inspected, hostAddress);
     const warnings = [...failures].map(([id, problem]) => `the container ${shortId(id)} is left out: ${problem}`);
     if (services.size + failures.size === 0) warnings.push(`no running container has the label ${serviceLabel}`);
     return { kind: 'list', services, warnings, notes };
