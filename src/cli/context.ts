@@ -26,7 +26,7 @@ export interface CliIo {
   readonly workingDirectory: string;
   /** How the user starts this program: `rollcall`, or `npx rollcall`. */
   readonly programName: string;
-  /** `shop/`, if a name with a slash stands for that namespace. Messages repeat it, so that their names are whole. */
+  /** `shop/` if the user has typed a name such as `shop/web`. Messages put it before the service's name. */
   readonly namePrefix?: string | undefined;
   /** Absolute path of the launcher; undefined when running from source. */
   readonly launcherPath: string | undefined;

@@ -6,7 +6,7 @@ import { ClientError } from '../client/client-error.ts';
 import { quoteIfNeeded } from '../format/shell-quote.ts';
 import { isOnCommandLine } from './access/chosen-cluster.ts';
 import { addCommands } from './commands.ts';
-import { addGlobalOptions, type CliIo, streamsOf } from './context.ts';
+import { addGlobalOptions, type CliIo, outputOf, streamsOf } from './context.ts';
 import { CliError, cliErrorOf, exitCodes } from './exit-codes.ts';
 import { fileErrorOf } from './file-error.ts';
 import { namespacedLists, pathOf, spanningLists } from './habits/aliases.ts';
@@ -37,7 +37,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   const spelled = (known: Command = parser()): Spelled => spelledOut(known, typed, command !== undefined);
   const known = mayNeedSpelling(typed) ? parser() : undefined;
   const reading: Reading = known === undefined ? { args: typed } : await chosenReading(spelled(known), known, silent);
-  const { args: own, failure, namePrefix, note } = reading;
+  const { args: own, failure, found, namePrefix, note } = reading;
   // Suggested commands must include both, or they would change a key or service somewhere else.
   const place = ['--context', '--namespace'].flatMap((option) => {
     const value = givenOption(own, option);
@@ -57,6 +57,8 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   program.hook('preAction', (_, action) => {
     takesStale = action.options.some(({ long }) => long === '--stale') && action.getOptionValue('stale') !== true;
     if (failure !== undefined) throw failure;
+    // The lookup depends on permissions, so the same name can mean something else to another user.
+    if (found !== undefined && format === 'table') outputOf(action, io).message(`note: this is the instance ${found}`);
     applyOutputOption(action);
     return namePrefix === undefined ? readVerb(action, io) : undefined;
   });

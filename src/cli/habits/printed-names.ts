@@ -23,7 +23,9 @@ export interface Reading {
   readonly namePrefix?: string;
   /** Explains this reading, if the command fails with it. */
   readonly note?: string;
-  /** It is unknown what the name means, so the command must not run. */
+  /** The whole name of the instance, if a lookup has found it. */
+  readonly found?: string;
+  /** Set if the name is ambiguous or the lookup has failed. The command must not run. */
   readonly failure?: Error;
 }
 
@@ -50,8 +52,8 @@ export function addQualifiedOption(command: Command, name: 'key' | 'name' | 'id'
 }
 
 /**
- * Gives the namespace and the id of a name to their options, unless those contradict it. An argument keeps its
- * namespace until `readServiceOrKey`, since the rest may look like an option.
+ * Adds --namespace and --id for the parts of a name, unless the given options contradict it. The argument keeps its
+ * namespace until `readServiceOrKey` removes it, since a key such as `-h` would be parsed as an option.
  *
  * @param at The position of the command's first argument.
  */
@@ -90,7 +92,7 @@ export function readServiceOrKey(command: Command, namePrefix: string = ''): voi
   const name = typed.startsWith(namePrefix) ? typed.slice(namePrefix.length) : typed;
   if (name !== typed) command.args[0] = command.processedArgs[0] = name;
   if (command.registeredArguments[0]?.name() !== 'service' || !slashedName.test(name)) return;
-  const hint = 'a name with a namespace takes no other -n and no -A, and one with an id only replaces --id';
+  const hint = 'remove -n or -A if it contradicts the name; write NAMESPACE/SERVICE/ID only in place of --id';
   const message = `the name ${name} does not fit this command or its options`;
   throw new CliError(exitCodes.usage, message, hint, { field: 'service' });
 }
@@ -111,7 +113,7 @@ export async function chosenReading(
   command.action(async (service: string) => {
     const context = contextOf(command, io);
     const [name, ...others] = await withClient(context, (client) => instancesMeant(client, context, command, service));
-    if (name !== undefined) chosen = { args, namePrefix: `${context.namespace}/` };
+    if (name !== undefined) chosen = { args, namePrefix: `${context.namespace}/`, found: name };
     if (others.length === 0) return;
     const hint = `write its whole name: ${[name, ...others].join(' or ')}`;
     const message = 'several namespaces have or had an instance of that name';
@@ -125,7 +127,7 @@ export async function chosenReading(
   return chosen;
 }
 
-/** The whole names. None if the command's namespace has no such instance, or a namespace has the service's name. */
+/** The instances that the name may mean. Empty unless the user's namespace has one, and the service is no namespace. */
 async function instancesMeant(
   client: RollcallClient,
   context: CliContext,

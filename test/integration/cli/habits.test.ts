@@ -32,6 +32,7 @@ it('reads a name of two parts as an instance if it can mean nothing else', async
   expect(await own.must('drain my_db/Host:1')).toContain('drained default/my_db/Host:1: 1 instance');
   expect(await own.must('deregister web/a')).toContain('deregistered default/web/a');
   expect(await own.must('history web/a')).toContain('deregistered');
+  expect((await own.cli('history web/a')).stderr).toContain('this is the instance default/web/a');
   await own.must('drain web --id next');
   expect(await own.must('drain web/next --undo')).toContain('ended the drain');
   expect((await own.cli('deregister web/b -n other')).stderr).toContain('nothing changed in namespace other');
@@ -46,7 +47,10 @@ it('reads a name of two parts as an instance if it can mean nothing else', async
   await own.must('deregister shop/web/b');
   expect(await own.must('history shop/web')).toContain('deregistered');
   await own.stop();
-  expect(await own.cli('deregister web/b')).toMatchObject({ exitCode: 5 });
+  expect(await own.cli('deregister web/b -o json')).toMatchObject({
+    exitCode: 5,
+    stderr: expect.stringMatching(/^\{/),
+  });
 });
 
 it('prints names that mean the same when they are typed again', async () => {
@@ -55,12 +59,15 @@ it('prints names that mean the same when they are typed again', async () => {
   expect(await cells('hosts 127.0.0.1 -n shop')).toEqual(expect.arrayContaining(['default/web a', 'shop/web b']));
 });
 
-it.each(['drains shop/web -A', 'drains shop/web/b', 'drains shop/web -n default', 'deregister shop/web/b -n default'])(
-  'rejects the name in `%s`',
-  async (line) => {
-    expect(await cluster.cli(line)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('does not fit') });
-  },
-);
+it.each([
+  'drains shop/web -A',
+  'drains shop/web/b',
+  'drains shop/web -n default',
+  'deregister shop/web/b -n default',
+  'deregister shop/web/b -n shop -n other',
+])('rejects the name in `%s`', async (line) => {
+  expect(await cluster.cli(line)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('does not fit') });
+});
 
 it('accepts SERVICE/ID without a leader, from a user of one namespace', async () => {
   const own = await startCluster({ size: 2 });
