@@ -1,4 +1,4 @@
-import { MessageChannel } from 'node:worker_threads';
+import { MessageChannel, type Worker } from 'node:worker_threads';
 import type { Clock } from '../../base/clock.ts';
 import { RemoteConsensus } from '../../core/replica/consensus/remote-consensus.ts';
 import type { ReplicaTimes } from '../../core/replica/times.ts';
@@ -6,6 +6,8 @@ import type { OnDiskWrite } from '../telemetry/measured-disk.ts';
 import type { ConsensusThreadData, ConsensusThreadStart } from './consensus-worker.ts';
 import { portEndpoint } from './thread-port.ts';
 import { takeWorker } from './worker-start.ts';
+
+const disconnectMsMax = 1_000;
 
 export interface ConsensusThreadOptions extends ConsensusThreadData {
   readonly clock: Clock;
@@ -27,6 +29,7 @@ export function startConsensusThread(options: ConsensusThreadOptions): RemoteCon
   const { port1: port, port2: theirs } = new MessageChannel();
   const start: ConsensusThreadStart = { data, port: theirs };
   worker.postMessage(start, [theirs]);
+  disconnectOnExit(worker);
   let stopping = false;
   const gone = new Promise<void>((resolve) => {
     worker.once('exit', (code) => {
@@ -48,4 +51,18 @@ export function startConsensusThread(options: ConsensusThreadOptions): RemoteCon
   worker.once('error', (error) => consensus.fail(error));
   port.once('messageerror', (error) => consensus.fail(error));
   return consensus;
+}
+
+/**
+ * An exit stops the thread wherever it is, and Node.js aborts the process if an HTTP/2 server there still reads a
+ * request. A failed member would then lose its exit code. So the exit waits until the thread has closed its connections.
+ */
+function disconnectOnExit(worker: Worker): void {
+  const disconnect = (): void => {
+    const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    worker.postMessage(done);
+    Atomics.wait(done, 0, 0, disconnectMsMax);
+  };
+  process.once('exit', disconnect);
+  worker.once('exit', () => process.off('exit', disconnect));
 }

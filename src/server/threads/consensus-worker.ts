@@ -45,7 +45,7 @@ export interface ConsensusThreadData {
  */
 const servingSilenceTimeoutsMax = 5;
 
-/** The first and only message from the thread that starts it; all others pass through `port`. */
+/** The first message from the thread that starts it. The second announces its exit; all others pass through `port`. */
 export interface ConsensusThreadStart {
   readonly data: ConsensusThreadData;
   readonly port: MessagePort;
@@ -92,6 +92,13 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
     endpoint: portEndpoint(port, () => port.close()),
     consensus,
     servingSilenceTicksMax: servingSilenceTimeoutsMax * electionTicksMax,
+  });
+  owner.once('message', (done: Int32Array) => {
+    consensus.halt();
+    void consensus.stop(0).then(() => {
+      Atomics.store(done, 0, 1);
+      Atomics.notify(done, 0);
+    });
   });
 }
 

@@ -1,6 +1,7 @@
 // A member exits and reports why when consensus fails, with or without a separate consensus thread.
 import { spawnSync } from 'node:child_process';
 import { cpSync, rmSync } from 'node:fs';
+import { connect } from 'node:http2';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -40,6 +41,27 @@ describe.each([true, false])('a member with consensusThread: %s', (consensusThre
     expect(output).toMatch(/\.seg at byte \d+: .*the log ends with entry \d+, but entries up to \d+ were applied/);
     expect(output).toContain(`the log ends with entry ${last}, but entries up to ${last + 1} were applied`);
   });
+});
+
+it('keeps the exit code of a member that fails while its consensus thread reads requests', async () => {
+  const cluster = await planCluster({ processes: true, configuration: 'consensusThread: true' });
+  // An error that the member expects, since the rig takes any other for a crash.
+  const failure = `process.on('SIGUSR2', () => { throw Object.assign(new Error('planned'), { syscall: 'listen' }) })`;
+  cluster.start('a', [], ['--require', cluster.scratch.write('failure.cjs', failure)]);
+  await cluster.ready();
+  let responses = 0;
+  for (let i = 0; i < 32; i++) {
+    const session = connect(`http://127.0.0.1:${cluster.member().peer}`).on('error', () => {});
+    const call = (): void => {
+      if (session.closed || session.destroyed) return;
+      const stream = session.request({ ':method': 'POST' }).on('error', () => {});
+      stream.on('response', () => responses++);
+      stream.on('close', call).resume().end('body');
+    };
+    for (let j = 0; j < 8; j++) call();
+  }
+  await until(() => responses > 1_000);
+  expect(await cluster.kill('a', 'SIGUSR2')).toBe(1);
 });
 
 describe('a consensus thread that exits unexpectedly', () => {
