@@ -1,14 +1,14 @@
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns';
 import { connect, isIP, isIPv6 } from 'node:net';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { isPrivate } from '../../daemon/net/targets.ts';
 import { codeOf, headerBytes, type Query, recordTypes } from './query.ts';
 import type { DnsResult, QuerySource } from './responder.ts';
 
 export const forwardLimits = {
-  /** Each has a socket. */
+  /** Each has a socket for every name server that it has tried. */
   queriesMax: 256,
   /** For all name servers together. Docker's resolver gives up after 4 s. */
   waitMsMax: 3_000,
@@ -64,24 +64,38 @@ export class UpstreamForwarder {
     return { bytes, code: codeOf(bytes) };
   }
 
-  async #tryEach(query: Query, isTcp: boolean): Promise<Buffer | undefined> {
+  /** Each name server gets a head start on the next, which may not know the private names. A late response still counts. */
+  #tryEach(query: Query, isTcp: boolean): Promise<Buffer | undefined> {
     const { clock, random } = this.#options;
-    const servers = this.#nameServers();
-    for (const server of servers) {
+    const untried = [...this.#nameServers()];
+    const headStartMs = forwardLimits.waitMsMax / untried.length;
+    const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
+    const open = new Set<() => void>();
+    let headStart: Timer | undefined;
+    const end = (response?: Buffer): void => {
+      deadline.cancel();
+      headStart?.cancel();
+      for (const close of open) close();
+      open.clear();
+      resolve(response);
+    };
+    const tryNext = (): void => {
+      headStart?.cancel();
+      const server = untried.shift();
+      if (server === undefined) return open.size === 0 ? end() : undefined;
       const request = requestOf(query, random.below('forwarded-query', 2 ** 16));
-      const response = await new Promise<Buffer | undefined>((resolve) => {
-        const end = (bytes?: Buffer): void => {
-          if (bytes !== undefined && !isResponseTo(request.subarray(0, query.head.length), bytes)) return;
-          timer.cancel();
-          close();
-          resolve(bytes);
-        };
-        const timer = clock.setTimer(forwardLimits.waitMsMax / servers.length, () => end(), { unref: true });
-        const close = (isTcp ? sendByTcp : sendByUdp)(server, request, end);
+      const close = (isTcp ? sendByTcp : sendByUdp)(server, request, (bytes) => {
+        if (bytes !== undefined && !isResponseTo(request.subarray(0, query.head.length), bytes)) return;
+        if (bytes !== undefined && isUsable(bytes)) return end(bytes);
+        close();
+        if (open.delete(close)) tryNext();
       });
-      if (response !== undefined && ['NOERROR', 'NXDOMAIN'].includes(codeOf(response))) return response;
-    }
-    return undefined;
+      open.add(close);
+      headStart = clock.setTimer(headStartMs, tryNext, { unref: true });
+    };
+    const deadline = clock.setTimer(forwardLimits.waitMsMax, () => end(), { unref: true });
+    tryNext();
+    return promise;
   }
 
   #nameServers(): readonly NameServer[] {
@@ -114,11 +128,15 @@ function requestOf({ ednsBytes, head }: Query, id: number): Buffer {
   return request;
 }
 
+function isUsable(response: Buffer): boolean {
+  return ['NOERROR', 'NXDOMAIN'].includes(codeOf(response));
+}
+
 function isResponseTo(head: Buffer, bytes: Buffer): boolean {
   if (bytes.length < headerBytes || bytes.readUInt16BE() !== head.readUInt16BE()) return false;
   if ((bytes.readUInt8(2) & 0x80) === 0) return false;
   // A rejection may lack the question.
-  if (!['NOERROR', 'NXDOMAIN'].includes(codeOf(bytes))) return true;
+  if (!isUsable(bytes)) return true;
   const questionOf = (message: Buffer): string => message.toString('latin1', headerBytes, head.length).toLowerCase();
   return questionOf(bytes) === questionOf(head);
 }

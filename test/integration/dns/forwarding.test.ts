@@ -24,11 +24,13 @@ function responseTo({ id, questions = [] }: Packet, data: string = '10.1.1.1'): 
   return { type: 'response', id, questions, answers: questions.map(({ name }) => ({ type: 'A', name, data })) };
 }
 
-async function nameServer(respond: (query: Packet) => readonly Packet[] = (query) => [responseTo(query)]) {
+async function nameServer(respond: (query: Packet) => Packet[] | Promise<Packet[]> = (query) => [responseTo(query)]) {
   const queries: Packet[] = [];
   const socket = createSocket('udp4').on('message', (bytes, from) => {
     queries.push(decode(bytes));
-    for (const packet of respond(decode(bytes))) socket.send(encode(packet), from.port, from.address);
+    void Promise.resolve(respond(decode(bytes))).then((packets) => {
+      for (const packet of packets) socket.send(encode(packet), from.port, from.address);
+    });
   });
   await once(socket.bind(0, host), 'listening');
   cleanUp(() => void socket.close());
@@ -98,6 +100,17 @@ describe('a member that forwards', () => {
     ]);
     const { ask } = await memberWith([await closedPort(), refusing.port, noisy.port]);
     expect(dataOf(await ask(queryOf('shop.example')))).toEqual(['10.1.1.1']);
+  });
+
+  it('takes the late response of a name server while it tries the next', async () => {
+    const next = await nameServer(() => []);
+    const slow = await nameServer((query) => until(() => next.queries.length > 0).then(() => [responseTo(query)]));
+    const { clock, forwarder } = await memberWith([slow.port, next.port]);
+    const result = forwarder.forward(read(queryOf('shop.example')), byUdp);
+    await until(() => slow.queries.length > 0);
+    expect(next.queries).toEqual([]);
+    clock.advance(forwardLimits.waitMsMax / 2);
+    expect((await result)?.code).toBe('NOERROR');
   });
 
   it('forwards over TCP what came over TCP', async () => {
