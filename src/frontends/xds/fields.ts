@@ -8,15 +8,17 @@ export type Fields = Uint8Array | readonly Uint8Array[] | undefined | false;
 
 const writer = new WireWriter();
 
-export function joined(...fields: readonly Fields[]): Uint8Array {
+function pooled(fields: readonly Fields[]): Uint8Array {
   return Buffer.concat(fields.flatMap((each) => each || []));
 }
 
+/** A copy: streams keep their resources, and a slice of Node's pool would keep its whole block. */
+export function joined(...fields: readonly Fields[]): Uint8Array {
+  return new Uint8Array(pooled(fields));
+}
+
 export function message(field: number, ...fields: readonly Fields[]): Uint8Array {
-  return writer
-    .reset()
-    .bytesPresent(field, joined(...fields))
-    .finish();
+  return writer.reset().bytesPresent(field, pooled(fields)).finish();
 }
 
 /** Writes the string even if it is empty, as a oneof requires. */

@@ -1,4 +1,4 @@
-/** Smaller buffers are slices of Node's own pool. */
+/** Smaller buffers are taken from Node's own pool. */
 const bytesMin = 4 * 1024;
 const bytesMax = 128 * 1024;
 const countMax = 32;
