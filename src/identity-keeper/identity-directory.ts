@@ -83,7 +83,7 @@ export class IdentityDirectory {
     return this.#replace({ 'rules.json': `${JSON.stringify({ service: this.#target, ...held }, undefined, 2)}\n` });
   }
 
-  /** Whether the members have the record of a relay at this address, so that withdrawals wait for it. */
+  /** Whether the members have the record of a relay at this address, so that withdrawals wait for it (from level 11 on). */
   isRecorded(address: string): Promise<boolean> {
     return access(join(this.#path, markOf(address))).then(
       () => true,

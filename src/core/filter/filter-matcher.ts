@@ -1,3 +1,4 @@
+import { statusUp } from '../../domain/instance-status.ts';
 import { WireReader } from '../../base/encoding/wire-reader.ts';
 import type { Needles } from './needles.ts';
 import type { ViewMatcher } from './types.ts';
@@ -45,7 +46,6 @@ const localityRegion = 1;
 const localityZone = 2;
 const pairKey = 1;
 const pairValue = 2;
-const statusUp = 2;
 /** Size of the version cache. Most services run only a few versions. */
 const versionsKeptMax = 64;
 

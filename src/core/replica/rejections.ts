@@ -1,6 +1,7 @@
+import { statusUp } from '../../domain/instance-status.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import { fitsReserve } from '../../domain/limits/reserve.ts';
-import { specOf, statusOf, statusUp, weightIn } from '../state-machine/codecs/view-codec.ts';
+import { specOf, statusOf, weightIn } from '../state-machine/codecs/view-codec.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
 import { drainTableName } from '../state-machine/tables/drain-table.ts';
 import { callerRuleOf, type PolicyCommand, policyTableName } from '../state-machine/tables/policy-table.ts';

@@ -1,3 +1,4 @@
+import { statusDraining, statusStarting, statusUp } from '../instance-status.ts';
 import { type Routed, type RoutePart, routeParts } from './route-parts.ts';
 import { type Addressed, addressKeyOf, distinctAddresses, replacedIds } from './shared-addresses.ts';
 import type { ZoneMode } from './zone-loads.ts';
@@ -60,10 +61,6 @@ export interface CallableSet<Instance extends Choosable> extends ServiceDecision
   /** Includes the instances that are not callable, but no replaced or missing ones. */
   readonly registered: readonly Instance[];
 }
-
-const statusStarting = 1;
-const statusUp = 2;
-const statusDraining = 3;
 
 /** Whether the instance is up, not drained and not failing its check. */
 export function isCallable(instance: Choosable): boolean {

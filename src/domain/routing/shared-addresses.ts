@@ -1,3 +1,5 @@
+import { statusDraining } from '../instance-status.ts';
+
 /** The fields that decide between registrations with the same address and port. */
 export interface Addressed {
   /** Unique within the service. */
@@ -20,7 +22,6 @@ export interface Addressed {
 
 /** Copies and Consul registrations outlive their process. */
 const precedence = { copy: 0, consul: 1, native: 2 } as const;
-const statusDraining = 3;
 
 /** Undefined for an instance without a port. */
 export function addressKeyOf({

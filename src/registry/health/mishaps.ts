@@ -1,3 +1,4 @@
+import { statusDraining } from '../../domain/instance-status.ts';
 import { isCallable, metaOf, socketsOf, specOf, statusOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName, SessionChange } from '../../core/state-machine/types.ts';
 import { isCrash } from '../../domain/released-texts.ts';
@@ -10,8 +11,6 @@ export const mishapTexts = {
   replaced: 'a new registration has replaced it',
   failing: 'it has gone down',
 } as const;
-
-const statusDraining = 3;
 
 export function mishapOf(event: ChangeEvent): keyof typeof mishapTexts | undefined {
   const { before } = event;

@@ -1,3 +1,4 @@
+import { statusStarting } from '../../domain/instance-status.ts';
 import type { Clock } from '../../base/clock.ts';
 import { groupBy } from '../../base/group-by.ts';
 import type { Replica } from '../../core/replica/types.ts';
@@ -57,7 +58,6 @@ export type Recorded<Value> = Value & { readonly target: string; readonly atMs: 
 /** A member that is further behind is replaying old changes. */
 const currentMsMax = 10_000;
 const departuresMax = 20;
-const statusStarting = 1;
 
 /** Records that are forgotten after some time. Each namespace has its own limit. */
 class Recent<Value> {

@@ -1,8 +1,8 @@
-import { statusOf, statusUp, specOf, versionAndZoneOf, type WarmUpMark, warmUpMarkOf } from '../codecs/view-codec.ts';
+import { statusStarting, statusUp } from '../../../domain/instance-status.ts';
+import { statusOf, specOf, versionAndZoneOf, type WarmUpMark, warmUpMarkOf } from '../codecs/view-codec.ts';
 
 /** The percentages of a warm-up. Each lasts an equal part of it. */
 const steps = [10, 20, 40, 60, 80] as const;
-const statusStarting = 1;
 
 /** What a session knows about the process behind a registration. `restored`: only its lease had ended. */
 export type Arrival = 'restored' | 'started';

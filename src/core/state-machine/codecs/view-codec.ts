@@ -4,6 +4,7 @@
  * its service has a route, and field 6 during its warm-up. The same bytes are stored, hashed, returned to clients and
  * sent to watchers.
  */
+import { statusUp } from '../../../domain/instance-status.ts';
 import { assert } from '../../../base/assert.ts';
 import { bool, type ProtoMessage, protoMessage, uint } from '../../../base/encoding/proto-message.ts';
 import type { RouteMark } from '../../../domain/routing/route-parts.ts';
@@ -51,7 +52,6 @@ const localityField = 9;
 const weightField = 6;
 const statusField = 10;
 const zoneField = 2;
-export const statusUp = 2;
 const routeMark = protoMessage<RouteMark>({ percent: uint(1), named: bool(2) });
 const warmUpMark = protoMessage<WarmUpMark>({ percent: uint(1), startMs: uint(2) });
 const specWriter = new WireWriter();

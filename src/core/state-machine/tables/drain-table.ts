@@ -126,7 +126,7 @@ export function placeDrains(table: TableReader, kind: PlaceKind): Map<string, Se
 }
 
 /** The ids of the exemptions from the drain of a whole host or zone. */
-export function exemptionsOf(table: TableReader, value: string, kind: DrainSelector['kind'] = 'host'): string[] {
+export function exemptionsOf(table: TableReader, value: string, kind: DrainSelector['kind']): string[] {
   return Array.from(recordsWith(table, exemptScope, exemptionsPrefix({ kind, value })), ({ id }) => id);
 }
 

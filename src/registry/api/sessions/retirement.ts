@@ -1,3 +1,4 @@
+import { statusDraining } from '../../../domain/instance-status.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { waitForDrain } from '../../../domain/instances/drain-wait.ts';
@@ -23,9 +24,6 @@ interface RetirementOptions {
 }
 
 type Retire = Required<Extract<CheckedOperation, { kind: 'deregister' }>>;
-
-/** rollcall.v1.InstanceStatus */
-const statusDraining = 3;
 
 /**
  * The drain before a write of `retire` operations. The log gets only status changes and then an ordinary write that
