@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by .ci/run and .ci/full: runs named steps, and ends with their times and the slowest test files.
+# Shared by the scripts of this folder: runs named steps, and ends with their times and the slowest test files.
 
 # Makes a skipped test fail the run.
 export CI=true
@@ -15,7 +15,18 @@ report() {
   [ ! -s "$ROLLCALL_TIMES" ] || printf '\nThe slowest files:\n'
   sort -rn "$ROLLCALL_TIMES" | sed -n 1,15p | while read -r seconds file; do echo "$(duration "$seconds")  $file"; done
   rm -f "$ROLLCALL_TIMES"
-  printf '%s\n' '' "${summary[@]}" "$(duration "$SECONDS")  total"
+  ((${#summary[@]} == 0)) || printf '%s\n' '' "${summary[@]}" "$(duration "$SECONDS")  total"
+}
+
+# [PART... | --list]: narrows `parts` to the named ones, or prints them as JSON for the jobs of a workflow.
+choose_parts() {
+  local part list
+  printf -v list '"%s",' "${parts[@]}"
+  [ "$*" != --list ] || { echo "[${list%,}]"; exit; }
+  for part; do
+    [[ "$list" = *"\"$part\""* ]] || { echo "Usage: $0 [PART... | --list], of: ${parts[*]}" >&2; exit 2; }
+  done
+  (($# == 0)) || parts=("$@")
 }
 
 duration() { printf '%3d:%02d' $(($1 / 60)) $(($1 % 60)); }
