@@ -4,8 +4,8 @@ import { symptomsByKind } from '../../domain/problems/symptom-kinds.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type * as wire from '../../gen/peer-queries.ts';
 
-/** What explains a finding. The first five explain a symptom of calls. */
-type Cause = 'instance' | 'version' | 'zone' | 'caller' | 'filter' | InstanceCause | OutageCause;
+/** What explains a finding. The first six explain a symptom of calls; `loss` is only a guess. */
+type Cause = 'loss' | 'instance' | 'version' | 'zone' | 'caller' | 'filter' | InstanceCause | OutageCause;
 type InstanceCause = 'agent' | 'node' | 'crash' | 'refused' | 'status';
 /** Only calls show these outages, since no instance fails or was lost. */
 type OutageCause = 'unregistered' | 'not-callable';

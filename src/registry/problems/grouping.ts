@@ -205,14 +205,17 @@ function grouped(findings: readonly Finding[]): Problem[] {
         return { ...problem, evidence: evidence + (kind === 'instances-down' ? left : '') };
       });
   });
-  const symptoms = findings.filter(isSymptom).map((each) => symptomProblem(each, dependenciesOf(each, troubles)));
+  const symptoms = (areOfInstances: boolean): Problem[] =>
+    findings
+      .filter((each) => isSymptom(each) && hasCause(each, 'instance', 'zone') === areOfInstances)
+      .map((each) => symptomProblem(each, dependenciesOf(each, troubles)));
   return [
     ...emptied.map(emptiedHostProblem),
-    ...Array.from(groupBy([...others, ...symptoms], ({ key }) => key).values(), merged),
+    ...Array.from(groupBy([...symptoms(false), ...others, ...symptoms(true)], ({ key }) => key).values(), merged),
   ];
 }
 
-/** A symptom and what explains it are one problem. The explanation gives it its title, and never a lower severity. */
+/** A symptom and its instances are one problem. An outage, or else the first, gives it its title, place and silence. */
 function merged(all: readonly [Problem, ...Problem[]]): Problem {
   const [first, ...rest] = all.toSorted((a, b) => Number(isOutage(b)) - Number(isOutage(a))) as [Problem, ...Problem[]];
   const last = rest.at(-1);

@@ -109,7 +109,7 @@ export class ServiceScan {
       lost && isSymptom(each) && each.cause === ''
         ? {
             ...each,
-            cause: 'instance',
+            cause: 'loss',
             evidence: shortened(`${each.evidence}; instance ${lost.instance}: ${lost.evidence}`),
           }
         : each,

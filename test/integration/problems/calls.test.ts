@@ -57,6 +57,18 @@ it('lists an instance whose calls hang, but none that callers have a reason to l
   expect(open()).toEqual(['instances-idle: instance web-4 of web completes no calls']);
 });
 
+it('does not hide the failure of a whole service behind the silence of one host', async () => {
+  const { call, list, pass, register } = await monitoredCluster();
+  await register('web-1 web-2 web-3 web-4');
+  await pass(60, { ...usual, 'web-4': { calls: 10, errors: 10 } });
+  const value = Buffer.from('2100-01-01T00:00:00Z');
+  await call('ConfigPut', { namespace: 'rollcall-silences', key: 'host/10.0.0.4', value });
+  expect(list().problems).toMatchObject([{ kind: 'instances-fail-calls', silence: { key: 'host/10.0.0.4' } }]);
+  const half = { calls: 50, errors: 25 };
+  await pass(120, { 'web-1': half, 'web-2': half, 'web-3': half, 'web-4': { calls: 1, errors: 1 } });
+  expect(list().problems).toMatchObject([{ kind: 'calls-fail', severity: 'critical', silence: undefined }]);
+});
+
 it('keeps a failing instance listed while callers avoid it', async () => {
   const { list, pass, register } = await monitoredCluster();
   await register('web-1 web-2 web-3 web-4');
