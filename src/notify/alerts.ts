@@ -45,7 +45,7 @@ type Texts = Pick<Summary, 'evidence' | 'next' | 'title'>;
 
 /** A new leader or a restart needs less. */
 const toleratedMs = 30_000;
-const ranks = { open: 0, lowered: 2, silenced: 4, critical: 0, warning: 1 } as const;
+const ranks = { open: 0, silenced: 2, lowered: 4, critical: 0, warning: 1 } as const;
 
 export function subjectOf({ service, topic }: Pick<Alert, 'service' | 'topic'>): string {
   return `${service} ${topic}`;

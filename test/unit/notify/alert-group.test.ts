@@ -167,6 +167,14 @@ it('is quiet during a silence, and speaks when that ends', () => {
   expect(pass(5 * 3_600, [silenced])).toEqual([]);
 });
 
+it('does not take a silence for an improvement', () => {
+  const { pass } = notifier({ targets: [], severity: 'critical' });
+  const down = problem('instances-down', 'web', { severity: 'warning' });
+  const silence = { key: '', untilMs: 0, reason: '', identity: '' };
+  expect(pass(40, [problem('calls-fail', 'web'), down])).toEqual(['new calls-fail web']);
+  expect(pass(600, [problem('calls-fail', 'web', { silence }), down])).toEqual([]);
+});
+
 it('reads the services of members before 0.3.0', () => {
   const old = { ...web, affected: [], services: ['default/web'] };
   expect(notifier({ targets: ['default/web'], severity: 'warning' }).pass(40, [old])).toEqual(['new service-down web']);
