@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { CalledEndpoint } from '../../client/mutual-tls/mutual-tls.ts';
 import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { whenConnected } from '../connected.ts';
+import { confirmHost, hostOf, lookUpHost } from '../container-addresses.ts';
 import { forHttp1, type Headers } from '../header-fields.ts';
 import { type Forwarded, headersFor } from '../headers.ts';
 import { httpOptions, instanceTls } from './instance-tls.ts';
@@ -31,15 +32,16 @@ export function overHttp(service: string, call: SharedCall, clock: Clock): Prepa
   const { path, request } = call;
   const { method = 'GET' } = request;
   const send = (endpoint: CalledEndpoint, body: Buffer, signal: AbortSignal): Promise<StreamingResponse> => {
-    const { address: host, port, protocol, tls: mutual } = endpoint;
+    const { port, protocol, tls: mutual } = endpoint;
     const headers = forHttp1(headersWith(body, headersFor(request, endpoint, call)), request.rawHeaders);
     // Use a new connection: an idle one may be closing, and this request cannot be retried elsewhere.
     const own = { setHost: false, agent: false, maxHeaderSize: answerHeadBytesMax } as const;
-    const options = { ...own, host, port, method, path, headers, signal };
+    const options = { ...own, host: hostOf(endpoint), lookup: lookUpHost, port, method, path, headers, signal };
     return new Promise((resolve, reject) => {
       const tls = mutual ? httpOptions(mutual) : protocol === 'https' && instanceTls(service, call);
       const upstream = tls ? sendSecurely({ ...options, ...tls }) : sendPlainly(options);
-      whenConnected(upstream, clock, () => endWith(upstream, body), mutual !== undefined);
+      const begin = (error: Error | null): void => (error ? void upstream.destroy(error) : endWith(upstream, body));
+      whenConnected(upstream, clock, () => confirmHost(options.host, begin), mutual !== undefined);
       upstream.on('error', reject);
       upstream.once('response', (response) => {
         // The reader of the body gets this error as well.

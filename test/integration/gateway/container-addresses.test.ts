@@ -16,7 +16,7 @@ const failing = (code: string) => () => Promise.reject(Object.assign(new Error(c
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** Whether a plain call, an upgrade and a gRPC call reach the address of the container. */
+/** Whether a plain call, an upgrade, a call to all instances and a gRPC call reach the address of the container. */
 async function reached(): Promise<readonly boolean[]> {
   const hosts = new Set<string | undefined>();
   const instance = createServer(({ headers }, response) => (hosts.add(headers.host), response.end()));
@@ -34,6 +34,7 @@ async function reached(): Promise<readonly boolean[]> {
   const results = await Promise.all([
     isOk({}),
     isOk({ connection: 'upgrade', upgrade: 'echo' }),
+    fetch(`${gateway.url}/dispatch?name=web&path=/`).then(async (each) => !(await each.text()).includes('"error"')),
     new ChattyClient(gateway.port).call('echo', Buffer.from('hi')).then(
       () => true,
       () => false,
@@ -61,7 +62,7 @@ describe("a gateway that calls a container's address", () => {
     vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.11']);
     const asked = vi.spyOn(prototype, 'resolve4');
     asked.mockImplementation((name) => (name === container ? ofContainer() : ofGateway()));
-    expect(await reached()).toEqual([isCalled, isCalled, isCalled]);
+    expect(await reached()).toEqual([isCalled, isCalled, isCalled, isCalled]);
     expect(asked).toHaveBeenCalledWith(container);
   });
 
