@@ -36,7 +36,9 @@ export class Grants {
 
   /** Whether the caller has this verb for any record; without a verb: any rule. */
   hasAny(who: Grantee, verb?: Verb, kind: RecordKind = 'service'): boolean {
-    return this.#of(who).some((rule) => verb === undefined || isForEverything(rule) || allows(rule, verb, kind));
+    return this.#of(who).some(
+      (rule) => verb === undefined || isForEverything(rule) || (allows(rule, verb, kind) && rule.name !== allRoles),
+    );
   }
 
   /** The parts of a pattern that the caller may read, as sorted, non-overlapping names and patterns. */

@@ -22,6 +22,7 @@ const rules = {
   team: 'read,register,operate=* --allow read,configure=key:*',
   review: 'read=* --allow read=key:* --allow read=role:*',
   reader: 'read=* --allow read=key:*',
+  auditor: 'read=role:*',
   keyless: 'read,register,operate=*',
 };
 type Who = keyof typeof rules;
@@ -191,8 +192,10 @@ it('shows roles only with read=role:*, which changes none', async () => {
     await run('apply -f -', 'review', text),
     await run('role delete reader', 'review'),
     await run('role set new --allow admin=role:*'),
+    await run('role list', 'auditor'),
+    await run('cluster status', 'auditor'),
   ];
-  expect(results.map(({ exitCode }) => exitCode)).toEqual([4, 4, 9, 0, 4, 4, 2]);
+  expect(results.map(({ exitCode }) => exitCode)).toEqual([4, 4, 9, 0, 4, 4, 2, 0, 4]);
   expect(results[0]?.stderr).toContain('read=role:*');
 });
 
