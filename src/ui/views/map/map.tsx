@@ -101,8 +101,7 @@ export function CallMap({ names }: { readonly names: Names }) {
           <>
             <Graph key={`${text} ${status}`} layout={layout} edges={drawn} services={services} focus={focus} />
             <p class="card-foot">
-              Thick: busy · Amber: slow, or some calls fail · Red: many fail, or are denied, throttled or abandoned ·
-              Dashed: no calls reported
+              Thick: busy · Amber: slow, or some calls fail · Red: many fail · Dashed: no calls reported
               {edges.some(({ security }) => security) &&
                 ' · Lock: encrypted · Open lock: plaintext · Crossed circle: rejected'}
             </p>
