@@ -1,7 +1,7 @@
 import { formatAge } from '../base/text/duration.ts';
 import type { Drain, DrainScope, Instance } from '../client/types.ts';
 import type { Place } from '../domain/instances/host.ts';
-import { shortName } from './map-text.ts';
+import { shortName } from '../domain/service-target.ts';
 import { quoteIfNeeded } from './shell-quote.ts';
 
 // Describes whether an instance is callable, and why.

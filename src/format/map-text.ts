@@ -1,11 +1,7 @@
 import type { CallCounts, MapArrow, RecentFigures, RecentStats } from '../client/traffic/map-types.ts';
+import { shortName } from '../domain/service-target.ts';
 
 // Service map formatting, shared by the CLI and the web UI.
-
-/** Strips the `default` namespace. */
-export function shortName(name: string): string {
-  return name.replace(/^default\//, '');
-}
 
 export function callerText({ caller, identity }: MapArrow): string {
   return shortName(caller) || identity;

@@ -17,7 +17,7 @@ const containerHost = /^([0-9a-f]{12})\.([\d.]+)\.container\.invalid$/;
  * The host to connect to, with `lookUpHost`. It names the container, so that pools keep the connections to two holders
  * of an address apart. With TLS, the certificate identifies the instance, possibly by its address.
  */
-export function hostOf({ address, identity, name, protocol }: PickedEndpoint): string {
+export function hostOf({ address, identity, name, protocol }: Omit<PickedEndpoint, 'done'>): string {
   const container = containerIn(name);
   if (container === undefined || protocol === 'https' || identity !== undefined || !isIPv4(address)) return address;
   return `${container}.${address}.container.invalid`;

@@ -3,7 +3,7 @@ import { groupBy } from '../base/group-by.ts';
 import { formatAge } from '../base/text/duration.ts';
 import { printable } from '../base/text/printable.ts';
 import { counted, listText } from '../base/text/quantities.ts';
-import { shortName } from '../format/map-text.ts';
+import { shortName } from '../domain/service-target.ts';
 import { isFiring, isNew, isNews, titleOf, type TrackedAlert } from './alert-group.ts';
 import { type Severity, type Summary } from './alerts.ts';
 

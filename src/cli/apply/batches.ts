@@ -5,12 +5,7 @@ const concurrency = 16;
 
 /** In the order in which the keys first appear. */
 export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string | number): Group<T>[] {
-  const groups = new Map<string | number, Group<T>>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (groups.get(key)?.push(item) === undefined) groups.set(key, [item]);
-  }
-  return [...groups.values()];
+  return [...Map.groupBy(items, keyOf).values()] as Group<T>[];
 }
 
 interface BatchLimits<T> {

@@ -2,6 +2,7 @@ import { peerMessage } from '../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, text, varint, word } from '../../base/encoding/record-shape.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import type { Replica } from '../../core/replica/types.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import type { GetCallStatsResponse, GetMapResponse } from '../../gen/responses.ts';
 import {
   addCounts,
@@ -57,7 +58,7 @@ export class CallStats {
   ): Promise<Omit<GetCallStatsResponse, 'header' | 'recent'>> {
     const { rows, ...rest } = await this.#read({ name, windowMs, by: name === '' ? 'version' : 'step' }, sees);
     const versions = rows.map(({ spanMs, steps, target, version }) => {
-      const [namespace = '', service = ''] = target.split('/');
+      const { namespace, service } = namesOf(target);
       return { namespace, service, version, spanMs, total: totalOf(steps), steps: name === '' ? [] : steps };
     });
     return { versions, stepMs, ...rest };

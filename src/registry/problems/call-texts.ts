@@ -2,11 +2,12 @@
 import { listText } from '../../base/text/quantities.ts';
 import { errorReasons, rejectionReasons } from '../../domain/call-reasons.ts';
 import { percentileUs } from '../../domain/latency.ts';
+import { shortName } from '../../domain/service-target.ts';
 import { reasonsText } from '../../format/reason-text.ts';
 import { type Figures, type Measure, measures } from '../call-stats/figures.ts';
 import { percentText, type Sample } from '../call-stats/outlier-test.ts';
 import type { CalledService } from './called-service.ts';
-import { type Finding, shortName } from './finding.ts';
+import { type Finding } from './finding.ts';
 import type { Outliers } from './outliers.ts';
 import type { Shown, Symptom } from '../call-stats/symptoms.ts';
 

@@ -1,4 +1,3 @@
-import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { problemKinds, type ProblemKind } from '../../domain/problems/kinds.ts';
 import { symptomsByKind } from '../../domain/problems/symptom-kinds.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
@@ -122,17 +121,6 @@ export function restsOnCalls(of: Finding): boolean {
 
 export function isOutage({ kind }: Pick<Finding, 'kind'>): boolean {
   return kind === 'service-down' || kind === 'mass-expiry';
-}
-
-/** @param target `namespace/service`, or ''. */
-export function namesOf(target: string): ServiceName {
-  const [namespace = '', service = ''] = target.split('/');
-  return { namespace, service };
-}
-
-/** The name of a service or key in a sentence. */
-export function shortName(target: string): string {
-  return target.replace(/^default\//, '');
 }
 
 /** The lower one of an even number; undefined of none. */

@@ -5,6 +5,7 @@ import { nodeService } from '../../domain/instances/placed-id.ts';
 import { severities } from '../../domain/problems/kind-description.ts';
 import type { ProblemKind } from '../../domain/problems/kinds.ts';
 import { topicOf } from '../../domain/problems/symptom-kinds.ts';
+import { namesOf, shortName } from '../../domain/service-target.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import type { ListProblemsResponse, Problem, ProblemSeverity } from '../../gen/responses.ts';
 import { unmatchedTitle } from './call-texts.ts';
@@ -17,9 +18,7 @@ import {
   isPast,
   isSymptom,
   keyOf,
-  namesOf,
   problemLimits,
-  shortName,
   symptomKeyOf,
 } from './finding.ts';
 import { checkHost, nextStep, outsideCommand, plainStep, repairNode, rollBack } from './next-steps.ts';

@@ -7,11 +7,12 @@ import { policiesOf, policyOf, policyTableName, trustName } from '../../core/sta
 import { identityLimits } from '../../domain/limits/identity-limits.ts';
 import { renewalMs } from '../../domain/security/certificate-age.ts';
 import { callerText } from '../../domain/security/spiffe-id.ts';
+import { namesOf, shortName } from '../../domain/service-target.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import type { IdentityApi } from '../api/issuer/identity-api.ts';
 import { someOf, relayedInstances } from '../api/issuer/relayed-instances.ts';
 import type { ServiceView } from '../routing/service-view.ts';
-import { type Finding, finding, namesOf, shortName } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 import { mostImportant } from './tracker.ts';
 
 const rejectedMs = 60_000;

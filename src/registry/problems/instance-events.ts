@@ -14,10 +14,11 @@ import {
 import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
 import { isCrash, isFromRun } from '../../domain/released-texts.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import { stateOf } from '../health/health-tally.ts';
 import { hasMoved, isStopping, judgedStateOf, mishapOf, mishapTexts, takenFromSessions } from '../health/mishaps.ts';
-import { type Finding, hasCause, namesOf, problemLimits } from './finding.ts';
+import { type Finding, hasCause, problemLimits } from './finding.ts';
 import { type Place, placeOf } from './placement.ts';
 
 export interface Loss extends Place {

@@ -1,7 +1,8 @@
 // What a problem advises, with its names in the commands.
 import { descriptionOf } from '../../domain/problems/kinds.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
-import { type Finding, hasCause, namesOf } from './finding.ts';
+import { type Finding, hasCause } from './finding.ts';
 
 export function plainStep(of: Finding): string {
   if (of.suspectsVersion) return rollBack(of);

@@ -3,12 +3,13 @@ import type { Replica, ReplicaStatus } from '../../core/replica/types.ts';
 import { resourceProblems } from '../../domain/problems/member-rules.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import type { Validity } from '../../domain/security/certificate-age.ts';
+import { shortName } from '../../domain/service-target.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import type { FollowHub } from '../api/follow/follow-hub.ts';
 import type { ClusterView } from '../routing/cluster-view.ts';
 import { activeFallbacks } from '../api/traffic/fallback-reports.ts';
-import { type Finding, finding, shortName } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 import type { WatchHub } from '../../core/watch/watch-hub.ts';
 
 /** They must not fill a member's findings. */

@@ -3,7 +3,8 @@ import { hostOf, stringIn } from '../../core/state-machine/codecs/host-of.ts';
 import { specOf, versionAndZoneOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { walkViews } from '../../core/state-machine/walk-state.ts';
-import { type Finding, namesOf } from './finding.ts';
+import { namesOf } from '../../domain/service-target.ts';
+import { type Finding } from './finding.ts';
 
 export type Place = Pick<Finding, 'host' | 'instance' | 'version' | 'zone'>;
 

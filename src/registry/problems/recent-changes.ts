@@ -3,10 +3,11 @@ import { metaOf, specOf, storedConditionOf, versionAndZoneOf } from '../../core/
 import type { Registry, ServiceName } from '../../core/state-machine/interfaces.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { isCrash } from '../../domain/released-texts.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import { serviceChangeText } from '../../format/change-text.ts';
 import type { RecentChange } from '../../gen/peer-queries.ts';
 import { aspectOf, serviceChanges } from '../api/registry/service-changes.ts';
-import { type Finding, keyOf, namesOf, problemLimits, shortened } from './finding.ts';
+import { type Finding, keyOf, problemLimits, shortened } from './finding.ts';
 
 type Dated = Pick<RecentChange, 'text' | 'timeMs'>;
 

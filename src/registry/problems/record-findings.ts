@@ -11,12 +11,13 @@ import { isEmptyPolicy, policiesOf, policyTableName } from '../../core/state-mac
 import { isEveryService } from '../../domain/instances/host.ts';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
+import { shortName } from '../../domain/service-target.ts';
 import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import { directionText, syncNamespace } from '../../domain/sync-status.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import { lockLimits } from '../api/locks/locks-api.ts';
 import { storedSyncs } from '../api/traffic/stored-syncs.ts';
-import { type Finding, finding, problemLimits, shortName } from './finding.ts';
+import { type Finding, finding, problemLimits } from './finding.ts';
 import { pageMax } from './placement.ts';
 
 /** Listing all keys is expensive, and a release is listed only after an hour. */

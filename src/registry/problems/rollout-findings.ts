@@ -4,9 +4,10 @@ import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { policiesOf, policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { percentOf } from '../../domain/routing/guarded-route.ts';
+import { shortName } from '../../domain/service-target.ts';
 import { serviceTarget } from '../auth/permissions.ts';
 import type { Guards } from '../rollout/guards.ts';
-import { type Finding, finding, shortName } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 
 export type RolloutSource = Pick<Guards, 'findings' | 'versionsOf'>;
 

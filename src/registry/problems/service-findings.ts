@@ -20,11 +20,12 @@ import { type Mark, settingsMark, standbyMark } from '../../domain/instances/mar
 import { nodeService } from '../../domain/instances/placed-id.ts';
 import { nodeFailureOf } from '../../domain/instances/registration-source.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
+import { namesOf, shortName } from '../../domain/service-target.ts';
 import { addTo, emptyTally, stateOf, type Tally } from '../health/health-tally.ts';
 import { judgedStateOf } from '../health/mishaps.ts';
 import { mergedContext, type ServiceTally } from '../call-stats/recent-calls.ts';
 import { errorsText } from './call-texts.ts';
-import { type Finding, finding, namesOf, problemLimits, shortName } from './finding.ts';
+import { type Finding, finding, problemLimits } from './finding.ts';
 import { type Flaps, isBack, isStarting, type Loss, type Recorded } from './instance-events.ts';
 import { placeOf, visit } from './placement.ts';
 import { sameStartMs, type Start, type Turnover, unreplaced } from './replacements.ts';

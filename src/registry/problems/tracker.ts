@@ -1,6 +1,7 @@
 import { groupBy } from '../../base/group-by.ts';
 import { descriptionOf } from '../../domain/problems/kinds.ts';
-import { type Finding, isPast, keyOf, namesOf, problemLimits } from './finding.ts';
+import { namesOf } from '../../domain/service-target.ts';
+import { type Finding, isPast, keyOf, problemLimits } from './finding.ts';
 
 /** Follows findings from their first sighting until some time after their end. */
 export class Tracker {

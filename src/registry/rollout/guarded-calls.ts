@@ -5,6 +5,7 @@ import type { Registry, ServiceName } from '../../core/state-machine/interfaces.
 import { policyOf, policyTableName, warmUpMsOf } from '../../core/state-machine/tables/policy-table.ts';
 import { latencyBuckets, noLatency, timedCalls } from '../../domain/latency.ts';
 import { type Guard, guardLimits } from '../../domain/routing/guarded-route.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import * as wire from '../../gen/peer-queries.ts';
 import { fromPeer, sumOf, toPeer, without } from '../call-stats/figures.ts';
 import type { CallDigest, InstanceTally } from '../call-stats/tallies.ts';
@@ -76,7 +77,7 @@ export class GuardedCalls {
     const table = state.table(policyTableName);
     for (const digest of table.count('route') === 0 ? [] : digests) {
       const { target, version } = digest;
-      const [namespace = '', service = ''] = target.split('/');
+      const { namespace, service } = namesOf(target);
       const { guard, shares = [] } = policyOf(table, 'route', { namespace, service })?.policy ?? {};
       if (guard?.state !== 'watching' || (guard.reporters.length > 0 && !guard.reporters.includes(identity))) continue;
       // A version that was rolled back is no measure.

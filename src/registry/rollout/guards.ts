@@ -27,6 +27,7 @@ import {
   stepRoute,
   type VersionShare,
 } from '../../domain/routing/guarded-route.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import * as wire from '../../gen/peer-queries.ts';
 import type { ComparedCalls, RolloutProgress } from '../../gen/responses.ts';
 import { serviceTarget } from '../auth/permissions.ts';
@@ -98,7 +99,7 @@ export class Guards {
     this.#options = options;
     options.replica.onQuery('rollout', async (_from, bytes) => {
       const { revision, target } = requestMessage.decode(bytes);
-      const [namespace = '', service = ''] = target.split('/');
+      const { namespace, service } = namesOf(target);
       const record = policyOf(options.replica.state.table(policyTableName), 'route', { namespace, service });
       return responseMessage.encode({ progress: record?.revision === revision ? this.findings(record) : undefined });
     });

@@ -1,4 +1,4 @@
-import { shortName } from '../../registry/problems/finding.ts';
+import { shortName } from '../../domain/service-target.ts';
 import type { Incidents } from '../../registry/problems/incidents.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { QueryOutcome } from '../../frontends/dns/dns-server.ts';

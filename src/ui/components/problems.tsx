@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { formatAge } from '../../base/text/duration.ts';
-import { shortName } from '../../format/map-text.ts';
+import { shortName } from '../../domain/service-target.ts';
 import { linkOf, linkTo, linkWith } from '../data/links.ts';
 import { causeLink, isOpen, nextStepOf, type Problem, type Report, severityOf, toneOf } from '../data/problems.ts';
 import { counted, listText } from '../data/text.ts';

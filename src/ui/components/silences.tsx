@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { durationOf } from '../../base/text/duration.ts';
 import { scopesOf, silenceKeyOf, type SilenceScope } from '../../domain/problems/silences.ts';
-import { namesOf } from '../data/model.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import type { Problem } from '../data/problems.ts';
 import { deleteSilence, putSilence, silenceScopesOf, whereText } from '../data/silences.ts';
 import { Action, ChangeForm, DurationField, useFixed } from './action.tsx';

@@ -2,7 +2,7 @@
 import type { RecentFigures, RecentStats } from '../../client/traffic/map-types.ts';
 import { type CallReason, type CallReasons, reasonsOf } from '../../domain/call-reasons.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
-import { shortName } from '../../format/map-text.ts';
+import { shortName } from '../../domain/service-target.ts';
 import type { Names } from './model.ts';
 
 export type Tone = 'bad' | 'fair' | 'good' | 'neutral' | 'notice' | 'planned';

@@ -1,8 +1,9 @@
 // Joins the counts of services, hosts and zones with the list of problems.
 import { groupBy } from '../../base/group-by.ts';
 import type { HealthCounts } from '../../domain/instances/health-counts.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import { type Figures, figuresOf, type Tone, type VersionJson } from './calls.ts';
-import { type HostJson, type HostsJson, namesOf, type ServiceCount, targetOf } from './model.ts';
+import { type HostJson, type HostsJson, type ServiceCount, targetOf } from './model.ts';
 import { namedBy, needsAction, type Problem, type Report, toneOf } from './problems.ts';
 
 export const severity: Readonly<Record<Tone, number>> = { bad: 4, fair: 3, notice: 2, planned: 1, good: 0, neutral: 0 };

@@ -303,11 +303,6 @@ export function targetOf({ namespace, service }: Names): string {
   return `${namespace}/${service}`;
 }
 
-export function namesOf(target: string): Names {
-  const [namespace = '', service = ''] = target.split('/');
-  return { namespace, service };
-}
-
 export function countsOf(instances: readonly Instance[]): HealthCounts {
   const count = (state: Instance['state']): number => instances.filter((each) => each.state === state).length;
   return {

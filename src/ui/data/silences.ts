@@ -1,8 +1,9 @@
 // A silence is a setting, which the members apply to their list of problems.
 import { featureLevels } from '../../domain/feature-levels.ts';
 import { silenceKeyOf, silenceNamespace, type SilenceScope, silenceValueOf } from '../../domain/problems/silences.ts';
+import { namesOf } from '../../domain/service-target.ts';
 import { call, isDenied } from './api.ts';
-import { base64Of, nameOf, namesOf } from './model.ts';
+import { base64Of, nameOf } from './model.ts';
 import type { Problem } from './problems.ts';
 
 /** The subjects whose silence covers the whole problem, the narrowest first. */

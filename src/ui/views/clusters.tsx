@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { namesOf } from '../../domain/service-target.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import type { FallbackReport, RemoteReport } from '../../client/traffic/remote-types.ts';
 import { InstanceTable } from '../components/instance-table.tsx';
@@ -6,7 +7,7 @@ import { Card, Page } from '../components/page.tsx';
 import { Table } from '../components/table.tsx';
 import { type Live, useInstances } from '../data/hooks.ts';
 import { linkTo, linkToCluster } from '../data/links.ts';
-import { commandOf, countsOf, nameOf, type Names, namesOf } from '../data/model.ts';
+import { commandOf, countsOf, nameOf, type Names } from '../data/model.ts';
 import { healthText } from '../data/text.ts';
 
 export interface RemotesJson {

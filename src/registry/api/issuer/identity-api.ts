@@ -22,6 +22,7 @@ import { identityLimits } from '../../../domain/limits/identity-limits.ts';
 import type { Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { SeenCaller } from '../../../domain/security/relays.ts';
 import { defaultTrustDomain, serviceOfId, trustDomainOf } from '../../../domain/security/spiffe-id.ts';
+import { namesOf } from '../../../domain/service-target.ts';
 import type * as wire from '../../../gen/responses.ts';
 import { type GuardedMethod, serviceTarget } from '../../auth/permissions.ts';
 import type { Admission } from '../admission.ts';
@@ -312,7 +313,7 @@ export class IdentityApi {
   }
 
   #ruleOf(target: string): CallersPolicy | undefined {
-    const [namespace = '', service = ''] = target.split('/');
+    const { namespace, service } = namesOf(target);
     return callerRuleOf(this.#table, { namespace, service });
   }
 

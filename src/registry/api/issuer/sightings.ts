@@ -10,6 +10,7 @@ import {
 import { RollcallError } from '../../../domain/errors.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type SeenCaller, seenKeyOf } from '../../../domain/security/relays.ts';
+import { namesOf } from '../../../domain/service-target.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import { tableChange } from '../table-change.ts';
 import { type PeerQuery, requestAll } from '../../../core/replica/request-all.ts';
@@ -60,7 +61,7 @@ export class Sightings {
       const own = programs.all().filter((each) => each.target === target);
       const behind = own.filter(({ confirmedRevision }) => confirmedRevision < revision).length;
       const services = [{ target, seen: this.#services.get(target)?.callers ?? [] }];
-      const [namespace = '', service = ''] = target.split('/');
+      const { namespace, service } = namesOf(target);
       const confirmed = programs.confirmedRelays({ namespace, service }, revision);
       return messages.response.encode({ services, behind, confirmed });
     });
