@@ -3,6 +3,7 @@ package rollcall
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -116,7 +117,12 @@ func outcomeOfPick(err error) (routing.Outcome, figures.Reason) {
 	case errors.Is(err, context.Canceled):
 		return routing.Abandoned, figures.Abandoned
 	}
-	return routing.NoResponse, routing.ReasonOf(err)
+	reason := routing.ReasonOf(err)
+	// The program's own error must not make a version count as unreachable, which would override its route.
+	if reason == figures.NoConnection && !errors.As(err, new(net.Error)) && !errors.Is(err, io.EOF) {
+		reason = figures.ServerError
+	}
+	return routing.NoResponse, reason
 }
 
 func targetOf(t *routing.Target) Target {

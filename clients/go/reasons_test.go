@@ -2,6 +2,7 @@ package rollcall
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -34,7 +35,7 @@ func TestReasonsOfPicks(t *testing.T) {
 	for err, reason := range map[error]string{
 		nil: "", ErrRejected: "rejected", context.Canceled: "abandoned", context.DeadlineExceeded: "timeout",
 		io.EOF: "no_connection", &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}: "no_connection",
-		&net.OpError{Op: "remote error", Err: io.EOF}: "tls",
+		&net.OpError{Op: "remote error", Err: io.EOF}: "tls", errors.New("status 500"): "server_error",
 	} {
 		scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
 			httpClient(n, c, nil, Answer("one", 1, "a"), "")
