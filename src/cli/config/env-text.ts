@@ -19,7 +19,7 @@ export function looksLikeEnv(text: string): boolean {
   return assignment.test(first) && !/:(?:[ \t]|$)/.test(first);
 }
 
-/** @throws FileError with every line that is wrong, or that programs read differently. */
+/** @throws FileError with the lines that are wrong, or that programs read differently. */
 export function parseEnv(text: string, file: string): PlacedKey[] {
   const problems: FileProblem[] = [];
   const keys: PlacedKey[] = [];
@@ -34,9 +34,13 @@ export function parseEnv(text: string, file: string): PlacedKey[] {
     let next = end;
     if (beginning !== '') {
       const from = start + beginning.length;
-      const read = /^["']/.test(text.slice(from, from + 1)) ? quotedValue(text, from) : bareValue(text, from, end);
-      if ('mistake' in read) problems.push(problem(read.mistake));
-      else {
+      const isQuoted = /^["']/.test(text.slice(from, from + 1));
+      const read = isQuoted ? quotedValue(text, from) : bareValue(text, from, end);
+      if ('mistake' in read) {
+        problems.push(problem(read.mistake));
+        // The next lines may be the rest of a secret.
+        if (isQuoted) break;
+      } else {
         keys.push({ key: name, value: Buffer.from(read.value), problem });
         next = read.end;
         line += text.slice(start, next).split('\n').length - 1;

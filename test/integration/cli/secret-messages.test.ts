@@ -34,6 +34,8 @@ it('quotes no part of a generated password that a template has put into a file',
   const password = fc.tuple(signs, fc.constantFrom('Hunter', '31337'), signs, fc.constantFrom('', 'Hunter'), signs);
   const property = fc.property(password, async (parts) => {
     const text = parts.join('');
+    // Such a line cannot be told from the next key.
+    fc.pre(!/\n\s*\w+\s*=/.test(text));
     const settings = [`a:\n  $value: ${text}\n  $secret: true`, `a: { $secret: true, $value: ${text} }`];
     const files = [
       ...settings.map((each) => `settings:\n${each.replace(/^/gm, '  ')}`),
@@ -50,6 +52,7 @@ it('quotes no part of a generated password that a template has put into a file',
     for (const read of reads) expect(await errorOf(read)).not.toMatch(leak);
   });
   await fc.assert(property, { seed: firstSeed, numRuns: cases(1_000) });
+  expect(await errorOf(() => parseKeys('A="\\x\nHunter="', 'f', 'env', ''))).not.toMatch(leak);
 });
 
 it.each([
