@@ -15,7 +15,7 @@ import {
   type Target,
   TargetError,
 } from '../../notify/notifier.ts';
-import { type CliContext, clockOf, withClient } from '../context.ts';
+import { type CliContext, clockOf, environmentFor, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { jsonLine } from '../output/output.ts';
 import { ChildCommand } from '../run/child-command.ts';
@@ -166,10 +166,11 @@ async function urlIn(given: string, field: string, directory: string): Promise<U
   );
 }
 
-function commandSender({ io, output }: CliContext, command: readonly string[]): Sender {
+function commandSender(context: CliContext, command: readonly string[]): Sender {
+  const { io, output } = context;
   const options = {
     command,
-    environment: io.environment,
+    environment: { ...io.environment, ...environmentFor(context) },
     graceMs: 5_000,
     warn: (text: string) => output.message(text),
   };

@@ -6,7 +6,7 @@ import { areSteps, guardLimits, percentOf } from '../../domain/routing/guarded-r
 import { evidenceText, guardText } from '../../format/rollout-text.ts';
 import { changedByText, shareWords } from '../../format/route-text.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
-import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
+import { type CliContext, type CliIo, clockOf, contextOf, environmentFor, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { runScript } from '../run/script-check.ts';
 import { collecting, durationOption, formatDuration, parseDuration, parseInteger } from '../values.ts';
@@ -191,14 +191,16 @@ async function roll(
     for (const note of printed.notes) if (!former.includes(note)) output.message(note);
   };
   const check = async (percent: number, timeoutMs: number): Promise<string | undefined> => {
-    const variables = {
+    const environment = {
+      ...io.environment,
+      ...environmentFor(context),
       ROLLOUT_NAMESPACE: namespace,
       ROLLOUT_SERVICE: service,
       ROLLOUT_VERSION: version,
       ROLLOUT_PERCENT: `${percent}`,
     };
     for (const text of checks) {
-      const failure = await runScript({ text, environment: { ...io.environment, ...variables } }, timeoutMs, signal);
+      const failure = await runScript({ text, environment }, timeoutMs, signal);
       failedCheck = failure && `the check fails: ${failure}`;
       output.message(failedCheck ?? `the check passes: ${text}`);
       if (failure !== undefined) break;

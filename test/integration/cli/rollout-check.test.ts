@@ -12,7 +12,7 @@ it('a step passes only once each check has passed', async () => {
     string,
     string,
   ];
-  const lines = `echo "$ROLLOUT_SERVICE $ROLLOUT_VERSION $ROLLOUT_PERCENT" >>${log}; test -e ${healthy} || { echo no orders; exit 4; }`;
+  const lines = `echo "$ROLLCALL_SERVER $ROLLCALL_NAMESPACE $ROLLOUT_SERVICE $ROLLOUT_VERSION $ROLLOUT_PERCENT" >>${log}; test -e ${healthy} || { echo no orders; exit 4; }`;
   writeFileSync(script, `#!/bin/sh\n${lines}\n`, { mode: 0o700 });
   for (const n of [1, 2])
     await cluster.must(
@@ -38,5 +38,7 @@ it('a step passes only once each check has passed', async () => {
   writeFileSync(healthy, '');
   writeFileSync(log, '');
   expect(await roll('1h')).toMatchObject({ exitCode: 0 });
-  expect(readFileSync(log, 'utf8')).toBe('web v2 20\nweb v2 50\n');
+  expect(readFileSync(log, 'utf8')).toBe(
+    [20, 50].map((percent) => `${cluster.servers} default web v2 ${percent}\n`).join(''),
+  );
 });
