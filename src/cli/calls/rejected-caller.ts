@@ -1,7 +1,7 @@
 import { SystemClock } from '../../base/system-clock.ts';
-import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { callerText, type NamedService } from '../../domain/security/spiffe-id.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 
 const recentMs = 60_000;
 const shownMax = 10;
@@ -11,9 +11,7 @@ export const rejectionHeader = 'rollcall-rejected';
 
 /** Who the service's relays have just rejected. Empty if the members are too old or too busy to say. */
 export async function rejectedCallerLines(client: RollcallClient, name: NamedService): Promise<string[]> {
-  const read = await client.access.identities.callers(name).catch((error: unknown) => {
-    if (!(error instanceof ClientError)) throw error;
-  });
+  const read = await unlessRejected(client.access.identities.callers(name));
   const rule = read?.rules[0]?.rule;
   if (read === undefined || rule?.mode !== 'enforce') return [];
   const sinceMs = new SystemClock().wallMs() - recentMs;

@@ -3,7 +3,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { unlessRejected } from '../drain/unknown-names.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 
 type Value = Pick<ConfigEntry, 'secret' | 'value'>;
 

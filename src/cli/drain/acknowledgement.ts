@@ -7,8 +7,8 @@ import { ClientError } from '../../client/client-error.ts';
 import type { Watcher, WatchersListed } from '../../client/types.ts';
 import { retireLimits } from '../../domain/limits/retire-limits.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import { formatDuration } from '../values.ts';
-import { unlessRejected } from './unknown-names.ts';
 
 /** Initial and maximum poll interval. */
 const pollMsMin = 100;

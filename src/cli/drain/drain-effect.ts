@@ -6,7 +6,8 @@ import { hostKey, hostName } from '../../domain/instances/host.ts';
 import { scopeOf, selectorOption } from '../../format/callable-text.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { nearMatchText, unlessRejected, warnIfUnknown } from './unknown-names.ts';
+import { unlessRejected } from '../unless-rejected.ts';
+import { nearMatchText, warnIfUnknown } from './unknown-names.ts';
 
 export const keptWarning =
   'warning: for 11 minutes after a restore, callers may keep instances that are not registered, and this drain ' +

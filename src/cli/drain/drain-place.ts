@@ -9,11 +9,12 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
 import { checkUndrained, keptWarning } from './drain-effect.ts';
 import { isUnknown, searchPlace, unknownPlace } from '../instances/hosts-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
-import { nearMatchText, unlessRejected } from './unknown-names.ts';
+import { nearMatchText } from './unknown-names.ts';
 
 // A caller who may operate everything drains a host or zone as a whole. Others create a drain for each service there.
 

@@ -1,17 +1,9 @@
 // A drain or policy may name what registers later, so a name that matches nothing is only worth a warning.
 import { misspelt } from '../../base/text/nearest-name.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { ClientError } from '../../client/client-error.ts';
 import type { CliContext } from '../context.ts';
 import { inNamespace } from '../instances/all-namespaces.ts';
-
-/** Undefined if the members reject the request. A caller may have the permission to change, but not to read. */
-export function unlessRejected<Result>(request: Promise<Result>): Promise<Result | undefined> {
-  return request.catch((error: unknown) => {
-    if (!(error instanceof ClientError)) throw error;
-    return undefined;
-  });
-}
+import { unlessRejected } from '../unless-rejected.ts';
 
 /** `; did you mean …?`, or '' if no known name is near. */
 export function nearMatchText(name: string, known: readonly string[]): string {

@@ -4,8 +4,8 @@ import type { Discovered, Instance, Paged, ProblemsListed, ServicesListed } from
 import { tryProblems } from '../cluster/problem-list.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, withRetryNotices } from '../context.ts';
-import { unlessRejected } from '../drain/unknown-names.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import {
   inNamespaces,
   listedNamespace,

@@ -6,7 +6,7 @@ import { tableLines } from '../output/output.ts';
 import { changedByText } from '../../format/route-text.ts';
 import { inNamespace, namespaceCells } from '../instances/all-namespaces.ts';
 import { writtenBy } from '../output/written-by.ts';
-import { unlessRejected } from '../drain/unknown-names.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 
 /** One kind of policy, as its command shows it. */
 export interface PolicyKind {

@@ -11,12 +11,13 @@ import { counted } from '../../base/text/quantities.ts';
 import { changedByText, reviewText, shareText, shareWords } from '../../format/route-text.ts';
 import { watcherText } from '../drain/acknowledgement.ts';
 import { measuredCalls, noteLateStart, printMeasured, windowOption } from '../calls/measured-calls.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 import { readRoute } from './read-route.ts';
 import { printRecentCallers } from '../drain/recent-callers.ts';
 import { unknownVersionLines } from './route-warnings.ts';
 import { reporterOption, rolloutLines } from '../rollout/rollout-command.ts';
-import { unlessRejected, warnIfUnknown } from '../drain/unknown-names.ts';
+import { warnIfUnknown } from '../drain/unknown-names.ts';
 
 const examples = `
 Examples:

@@ -1,11 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
 import { retireLimits } from '../../domain/limits/retire-limits.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { ClientError } from '../../client/client-error.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { InstanceKey, Watcher } from '../../client/types.ts';
 import { type AwaitedRevision, watchersBehind, watcherText } from '../drain/acknowledgement.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
+import { ignoreRejection } from '../unless-rejected.ts';
 import { runTimes } from './run-plan.ts';
 import type { Presence } from './run-presence.ts';
 
@@ -79,9 +79,4 @@ function described(watchers: readonly Watcher[], count: number = watchers.length
   if (count === 0) return undefined;
   const [first] = watchers;
   return `${first === undefined ? 'a watcher' : watcherText(first)}${count === 1 ? '' : ` and ${count - 1} more`}`;
-}
-
-/** Older members cannot list watchers, and some callers lack the permission `read`. */
-export function ignoreRejection(error: unknown): undefined {
-  if (!(error instanceof ClientError)) throw error;
 }

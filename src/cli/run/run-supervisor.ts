@@ -5,6 +5,7 @@ import { settingsMark } from '../../domain/instances/marks.ts';
 import type { LostInstance } from '../../client/session/session-types.ts';
 import type { InstanceInput } from '../../client/types.ts';
 import { exitReason, signalReason } from '../../domain/released-texts.ts';
+import { ignoreRejection } from '../unless-rejected.ts';
 import { downReason } from './down-reason.ts';
 import type { Check } from './local-check.ts';
 import { addressOf, runCheck, targetOf } from './local-check.ts';
@@ -12,7 +13,7 @@ import { ChildCommand } from './child-command.ts';
 import { type CliContext, clockOf, type PassedSignal, typedName } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { Change, RunConfig } from './run-config.ts';
-import { drainInstance, ignoreRejection } from './run-drain.ts';
+import { drainInstance } from './run-drain.ts';
 import type { RunIdentity } from './run-identity.ts';
 import { lostError, Presence, whyLost } from './run-presence.ts';
 import { type RunPlan, runTimes, withVariables } from './run-plan.ts';
@@ -335,8 +336,10 @@ export class Supervisor {
     }
   }
 
-  /** Runs a check that is cancelled when the run ends. It also fails while the relay does not listen. */
-  /** `reason` is for all readers of the service. */
+  /**
+   * Runs a check that is cancelled when the run ends. It also fails while the relay does not listen. `reason` is for
+   * all readers of the service.
+   */
   async #check(check: Check, timeoutMs: number): Promise<Readonly<Record<'reason' | 'why', string>> | undefined> {
     const failure = await runCheck(check, timeoutMs, this.#ending.signal);
     if (failure !== undefined) return { why: failure.why, reason: downReason(check, failure) };

@@ -9,7 +9,7 @@ import { levelAllows } from '../../domain/feature-levels.ts';
 import { staleProgramsHint } from '../../domain/security/relays.ts';
 import { type CliContext, clockOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { unlessRejected } from '../drain/unknown-names.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import { durationOption } from '../values.ts';
 
 export interface ChangeFlags {

@@ -8,7 +8,7 @@ import { syncNamespace } from '../../domain/sync-status.ts';
 import { permissionWarnings } from '../access/preview-permissions.ts';
 import { type CliContext, type CliIo, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { unlessRejected } from '../drain/unknown-names.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 
 export const takeOverText = 'take over copies that another Rollcall cluster made';
 

@@ -11,7 +11,7 @@ from ._errors import RollcallError, invalid
 from ._runtime import log
 
 if "server_hostname" not in getattr(getattr(client_reqrep, "ConnectionKey", None), "_fields", ()):
-    raise ImportError(f"aiohttp {aiohttp.__version__} shares connections between TLS names; install 3.14.1 or later")
+    raise ImportError(f"aiohttp {aiohttp.__version__} shares connections between TLS names; install 3.14.4 or later")
 
 
 _TLS, _REDIRECT = "use mutual TLS", "keep a redirect within its service"

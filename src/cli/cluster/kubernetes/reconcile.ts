@@ -2,6 +2,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { ClientError } from '../../../client/client-error.ts';
 import type { Membership } from '../../../client/types.ts';
 import { CliError, exitCodes } from '../../exit-codes.ts';
+import { ignoreRejection } from '../../unless-rejected.ts';
 import { formatDuration } from '../../values.ts';
 import { type ClusterView, reportsOf } from '../cluster-status.ts';
 import { configuredIdOf } from '../../../domain/member-ids.ts';
@@ -51,7 +52,7 @@ export class Reconciler {
       const found = await workloads.list();
       if (found.size === 0) return { kind: 'done' };
       // An upgrade must be able to repair a cluster that cannot be called.
-      const view = await members.survey().catch(unlessClientError);
+      const view = await members.survey().catch(ignoreRejection);
       const reports = reportsOf(view?.surveyed ?? []);
       const hasNeverFormed = reports.length > 0 && reports.every(({ role }) => role === 'forming');
       if (view?.leader !== undefined) checkMembership(plan, await members.membership(view));
@@ -130,11 +131,6 @@ export class Reconciler {
       });
     }
   }
-}
-
-function unlessClientError(error: unknown): undefined {
-  if (error instanceof ClientError) return undefined;
-  throw error;
 }
 
 /** @throws CliError 6 if the plan leaves out a member of the cluster, or has one that was removed. */
