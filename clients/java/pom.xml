@@ -19,7 +19,7 @@
 
   <properties>
     <!-- The Makefile passes the version of package.json. -->
-    <revision>0.3.0-dev</revision>
+    <revision>0.3.0</revision>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>

@@ -6,7 +6,7 @@
   <version>1</version>
 
   <properties>
-    <rollcall.version>0.3.0-dev</rollcall.version>
+    <rollcall.version>0.3.0</rollcall.version>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>

@@ -12,7 +12,7 @@
   <version>1</version>
 
   <properties>
-    <rollcall.version>0.3.0-dev</rollcall.version>
+    <rollcall.version>0.3.0</rollcall.version>
     <java.version>25</java.version>
   </properties>
 
