@@ -84,11 +84,13 @@ export class UpstreamForwarder {
       const server = untried.shift();
       if (server === undefined) return open.size === 0 ? end() : undefined;
       const request = requestOf(query, random.below('forwarded-query', 2 ** 16));
+      const untriedCount = untried.length;
       const close = (isTcp ? sendByTcp : sendByUdp)(server, request, (bytes) => {
         if (bytes !== undefined && !isResponseTo(request.subarray(0, query.head.length), bytes)) return;
         if (bytes !== undefined && isUsable(bytes)) return end(bytes);
         close();
-        if (open.delete(close)) tryNext();
+        // A late failure must not end the head start of a later server.
+        if (open.delete(close) && untried.length === untriedCount) tryNext();
       });
       open.add(close);
       headStart = clock.setTimer(headStartMs, tryNext, { unref: true });

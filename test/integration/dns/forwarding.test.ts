@@ -25,16 +25,17 @@ function responseTo({ id, questions = [] }: Packet, data: string = '10.1.1.1'): 
 }
 
 async function nameServer(respond: (query: Packet) => Packet[] | Promise<Packet[]> = (query) => [responseTo(query)]) {
-  const queries: Packet[] = [];
+  const [queries, responses]: [Packet[], Packet[]] = [[], []];
   const socket = createSocket('udp4').on('message', (bytes, from) => {
     queries.push(decode(bytes));
     void Promise.resolve(respond(decode(bytes))).then((packets) => {
       for (const packet of packets) socket.send(encode(packet), from.port, from.address);
+      responses.push(...packets);
     });
   });
   await once(socket.bind(0, host), 'listening');
   cleanUp(() => void socket.close());
-  return { port: socket.address().port, queries };
+  return { port: socket.address().port, queries, responses };
 }
 
 async function memberWith(ports: readonly number[], ownPort: number = 0) {
@@ -110,6 +111,23 @@ describe('a member that forwards', () => {
     await until(() => slow.queries.length > 0);
     expect(next.queries).toEqual([]);
     clock.advance(forwardLimits.waitMsMax / 2);
+    expect((await result)?.code).toBe('NOERROR');
+  });
+
+  it('keeps the order of the name servers after a late failure', async () => {
+    const last = await nameServer();
+    const second = await nameServer(() => []);
+    const first = await nameServer(({ id }) =>
+      until(() => second.queries.length > 0).then(() => [{ type: 'response', id, flags: 2 }]),
+    );
+    const { ask, clock, forwarder } = await memberWith([first.port, second.port, last.port]);
+    const result = forwarder.forward(read(queryOf('shop.example')), byUdp);
+    clock.advance(forwardLimits.waitMsMax / 3);
+    await until(() => first.responses.length > 0);
+    await ask(queryOf(web));
+    await ask(queryOf(web));
+    expect(last.queries).toEqual([]);
+    clock.advance(forwardLimits.waitMsMax / 3);
     expect((await result)?.code).toBe('NOERROR');
   });
 
