@@ -84,7 +84,8 @@ func (t Target) HostPort() string { return net.JoinHostPort(t.Address, strconv.I
 //
 // Call done when the call has ended: with nil if the instance responded, with [ErrRejected] if it rejected the
 // request, or else with the error, so that further picks avoid it for a while. The time until then is the
-// instance's latency, so call it when the response begins, and not after a long stream.
+// instance's latency, so call it when the response begins, and not after a long stream. An error counts as a failed
+// connection only if it wraps a [net.Error] or an EOF.
 func (c *Client) Pick(
 	ctx context.Context, service string, options ...QueryOption,
 ) (target Target, done func(error), err error) {
@@ -119,7 +120,8 @@ func outcomeOfPick(err error) (routing.Outcome, figures.Reason) {
 	}
 	reason := routing.ReasonOf(err)
 	// The program's own error must not make a version count as unreachable, which would override its route.
-	if reason == figures.NoConnection && !errors.As(err, new(net.Error)) && !errors.Is(err, io.EOF) {
+	isOfNetwork := errors.As(err, new(net.Error)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if reason == figures.NoConnection && !isOfNetwork {
 		reason = figures.ServerError
 	}
 	return routing.NoResponse, reason
