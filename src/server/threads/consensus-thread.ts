@@ -59,9 +59,9 @@ export function startConsensusThread(options: ConsensusThreadOptions): RemoteCon
  */
 function disconnectOnExit(worker: Worker): void {
   const disconnect = (): void => {
-    const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    worker.postMessage(done);
-    Atomics.wait(done, 0, 0, disconnectMsMax);
+    const isClosed = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    worker.postMessage(isClosed);
+    Atomics.wait(isClosed, 0, 0, disconnectMsMax);
   };
   process.once('exit', disconnect);
   worker.once('exit', () => process.off('exit', disconnect));

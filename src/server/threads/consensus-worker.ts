@@ -93,11 +93,11 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
     consensus,
     servingSilenceTicksMax: servingSilenceTimeoutsMax * electionTicksMax,
   });
-  owner.once('message', (done: Int32Array) => {
+  owner.once('message', (isClosed: Int32Array) => {
     consensus.halt();
     void consensus.stop(0).then(() => {
-      Atomics.store(done, 0, 1);
-      Atomics.notify(done, 0);
+      Atomics.store(isClosed, 0, 1);
+      Atomics.notify(isClosed, 0);
     });
   });
 }
