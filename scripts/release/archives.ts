@@ -52,10 +52,10 @@ export function makeArchive({ architecture, documents, executable, out, version,
 const afterInstall = `#!/bin/sh
 set -e
 [ "$1" = configure ] || exit 0
-getent passwd rollcall >/dev/null ||
-  useradd --system --user-group --home-dir /var/lib/rollcall --shell /usr/sbin/nologin rollcall
-getent passwd rollcall-notify >/dev/null ||
-  useradd --system --user-group --home-dir /var/lib/rollcall-notify --shell /usr/sbin/nologin rollcall-notify
+for name in rollcall rollcall-notify; do
+  groupadd --system --force $name
+  getent passwd $name >/dev/null || useradd --system --gid $name --home-dir /var/lib/$name --shell /usr/sbin/nologin $name
+done
 [ -d /etc/rollcall ] || install -d -o rollcall -g rollcall -m 0750 /etc/rollcall
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 `;

@@ -26,6 +26,9 @@ Needs Debian or Ubuntu; docs/architecture/releases.md names the packages.
   --only-executable  makes only DIR/rollcall, for this machine, of any version
 `;
 
+const download =
+  'The manual says [which file to download, and how to verify it](docs/guides/install.md#from-a-release).';
+
 const root = join(import.meta.dirname, '../..');
 const architectures: readonly Architecture[] = ['x64', 'arm64'];
 
@@ -37,7 +40,7 @@ function run(program: string, args: readonly string[], cwd = root): string {
   return stdout;
 }
 
-function pack(out: string, repository: string): string {
+function pack(out: string, repository: string, version: string): string {
   const stage = mkdtempSync(join(tmpdir(), 'rollcall-release-'));
   try {
     const [listed] = JSON.parse(run('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'])) as {
@@ -53,7 +56,7 @@ function pack(out: string, repository: string): string {
     };
     writeFileSync(join(stage, 'package.json'), `${JSON.stringify({ ...kept, ...links }, undefined, 2)}\n`);
     const readme = join(stage, 'README.md');
-    writeFileSync(readme, withAbsoluteLinks(readFileSync(readme, 'utf8'), repository));
+    writeFileSync(readme, withAbsoluteLinks(readFileSync(readme, 'utf8'), repository, version));
     return run('npm', ['pack', '--ignore-scripts', '--pack-destination', out], stage).trim();
   } finally {
     rmSync(stage, { recursive: true, force: true });
@@ -72,7 +75,7 @@ function contentsOf(manifest: Manifest, added: readonly BundledPackage[]): strin
     'Only in the images, from these packages of the distribution': libraries.match(/^\S+\t\S+$/gm) ?? [],
   };
   return Object.entries(parts)
-    .map(([title, lines]) => `${title}:\n${lines.join('\n')}\n`)
+    .map(([title, lines]) => `${title}:\n${[...new Set(lines)].join('\n')}\n`)
     .join('\n');
 }
 
@@ -142,7 +145,7 @@ async function release(native: Architecture): Promise<void> {
   if (missing !== undefined)
     exitWithError(`this machine has no libraries for ${missing}: see docs/architecture/releases.md`);
   const makerFolder = buildWithNode(native);
-  pack(out, homepage);
+  pack(out, homepage, version);
   for (const language of ['go', 'python', 'java']) run('make', ['-C', `clients/${language}`, 'package', `OUT=${out}`]);
   for (const architecture of architectures) {
     const folder = architecture === native ? makerFolder : unpackNode(architecture, work, values.node);
@@ -160,7 +163,7 @@ async function release(native: Architecture): Promise<void> {
     for (const make of [makeArchive, makeDebianPackage, makeImage]) make(made);
     writeFileSync(join(out, 'contents.txt'), contentsOf(manifest, added));
   }
-  writeFileSync(join(out, 'notes.md'), withAbsoluteLinks(notes, homepage));
+  writeFileSync(join(out, 'notes.md'), withAbsoluteLinks(`${notes.trimEnd()}\n\n${download}\n`, homepage, version));
   const sums = readdirSync(out).map((name) => `${sha256Of(join(out, name))}  ${name}\n`);
   writeFileSync(join(out, 'SHA256SUMS'), sums.join(''));
 }

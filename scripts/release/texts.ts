@@ -4,9 +4,10 @@ export function webAddress(remote: string): string | undefined {
   return host === undefined ? undefined : `https://${host}/${path}`;
 }
 
-/** Makes relative links absolute, because the package omits their targets. */
-export function withAbsoluteLinks(markdown: string, repository: string): string {
-  return markdown.replace(/(\]\()(?!https?:|#|mailto:)([^)\s]+\))/g, `$1${repository}/blob/main/$2`);
+/** Makes relative links absolute, because the package omits their targets. They lead to the manual of that version. */
+export function withAbsoluteLinks(markdown: string, repository: string, version: string): string {
+  const ref = version.endsWith('-dev') ? 'main' : `v${version}`;
+  return markdown.replace(/(\]\()(?!https?:|#|mailto:)([^)\s]+\))/g, `$1${repository}/blob/${ref}/$2`);
 }
 
 /** Returns the changelog section for `version`, or else the Unreleased section. Returns undefined if both exist. */

@@ -18,8 +18,8 @@ describe('webAddress', () => {
 
 it('withAbsoluteLinks changes links to files, and no others', () => {
   const text = '[a](docs/a.md) [b](#b) [c](https://c.example/)';
-  const absolute = '[a](https://r.example/x/blob/main/docs/a.md) [b](#b) [c](https://c.example/)';
-  expect(withAbsoluteLinks(text, 'https://r.example/x')).toBe(absolute);
+  const absolute = '[a](https://r.example/x/blob/v1.2.3/docs/a.md) [b](#b) [c](https://c.example/)';
+  expect(withAbsoluteLinks(text, 'https://r.example/x', '1.2.3')).toBe(absolute);
 });
 
 it('notesOf takes the section of the version, or else what is unreleased', () => {
