@@ -13,7 +13,7 @@ import { bridgeAddress, Sandbox } from './sandbox.ts';
 
 const isPossible = ['dockerd', 'docker-registry', 'gh'].every(isInstalled) && Sandbox.isPossible();
 // On loopback, `docker manifest` would mix TLS and plaintext.
-const registry = `${bridgeAddress}:5000`;
+const address = `${bridgeAddress}:5000`;
 const listType = 'application/vnd.docker.distribution.manifest.list.v2+json';
 
 async function startGitHub(socket: string) {
@@ -58,7 +58,7 @@ it.skipIf(!isPossible)('publishes the image and all files, also after a failure,
   const config = {
     version: 0.1,
     storage: { inmemory: {} },
-    http: { addr: registry, tls: { certificate: 'crt', key: 'key' } },
+    http: { addr: address, tls: { certificate: 'crt', key: 'key' } },
     // The password is `token`.
     auth: {
       htpasswd: {
@@ -70,11 +70,11 @@ it.skipIf(!isPossible)('publishes the image and all files, also after a failure,
   const server = sandbox.start(`
     openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=IP:${bridgeAddress} -keyout key -out crt
     docker-registry serve ${scratch.write('registry.yml', JSON.stringify(config))}`);
-  const api = `curl --silent --fail --cacert crt --user Acme:token https://${registry}/v2`;
+  const api = `curl --silent --fail --cacert crt --user Acme:token https://${address}/v2`;
   await sandbox.outputOf(
-    `echo '{"insecure-registries": ["${registry}"]}' > /run/engine.json; kill -HUP $(cat /run/engine.pid)`,
+    `echo '{"insecure-registries": ["${address}"]}' > /run/engine.json; kill -HUP $(cat /run/engine.pid)`,
   );
-  await sandbox.untilSucceeds(`${docker}${api}/; docker info | grep ${registry}`, server);
+  await sandbox.untilSucceeds(`${docker}${api}/; docker info | grep ${address}`, server);
   const release = new Scratch();
   const [executable, documents] = [release.write('rollcall-1.2.3.tgz', ''), new Scratch().path];
   const given = { version: '1.2.3', executable, documents, homepage: '', out: release.path, work: scratch.path };
@@ -87,7 +87,7 @@ it.skipIf(!isPossible)('publishes the image and all files, also after a failure,
   const gh = `GH_HOST=github.localhost GH_CONFIG_DIR=${scratch.path} GH_TOKEN=token GH_NO_UPDATE_NOTIFIER=1 DO_NOT_TRACK=1`;
   const publish = (exitCode: number, tag = 'v1.2.3'): Promise<string> =>
     sandbox
-      .start(`${docker}SSL_CERT_FILE=$PWD/crt ${gh} scripts/release/publish.sh ${tag} Acme/Rollcall ${registry}`)
+      .start(`${docker}SSL_CERT_FILE=$PWD/crt ${gh} scripts/release/publish.sh ${tag} Acme/Rollcall ${address}`)
       .outputAtEnd(exitCode);
 
   expect(await publish(1, 'v1.2.4')).toContain('no files of 1.2.4');
