@@ -4,7 +4,7 @@ import { type Alert, type Observation, type Severity, subjectOf } from './alerts
 export interface Timing {
   /** A message waits this long for further changes, and at most twice as long. An alert must be gone as long to end. */
   readonly waitMs: number;
-  /** Between two messages, unless there is a new critical alert. */
+  /** Between two messages while the target knows of an open alert, unless there is a new critical one. */
   readonly intervalMs: number;
   readonly repeatMs: number;
 }
@@ -71,11 +71,12 @@ export class AlertGroup {
     // The clock may have been set back.
     const sinceSentMs = Math.abs(nowMs - this.#sentMs);
     const { alerts } = this;
-    if (sinceSentMs >= repeatMs && alerts.some(({ told }) => told !== undefined)) return true;
+    const knowsOfAlert = alerts.some(({ told }) => told !== undefined);
+    if (sinceSentMs >= repeatMs && knowsOfAlert) return true;
     const agesMs = Array.from(this.#newsMs.values(), (ms) => Math.abs(nowMs - ms));
     const hasWaited = agesMs.every((ms) => ms >= waitMs) || agesMs.some((ms) => ms >= 2 * waitMs);
     const isUrgent = alerts.some((each) => isNew(each) && each.severity === 'critical');
-    return agesMs.length > 0 && hasWaited && (isUrgent || sinceSentMs >= intervalMs);
+    return agesMs.length > 0 && hasWaited && (isUrgent || !knowsOfAlert || sinceSentMs >= intervalMs);
   }
 
   /** The target has heard of `alerts`. Nothing may be observed in between. */

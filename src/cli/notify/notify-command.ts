@@ -33,7 +33,13 @@ export function addNotifyCommand(
     )
     .option('--name <name>', 'what messages call this cluster (default: its first server)')
     .addOption(durationOption('--wait <duration>', 'how long a message waits for further changes', 30_000))
-    .addOption(durationOption('--interval <duration>', 'pause between messages, unless one is critical', 300_000))
+    .addOption(
+      durationOption(
+        '--interval <duration>',
+        'pause between messages while a problem is open, unless one is critical',
+        300_000,
+      ),
+    )
     .option('--repeat <duration>', 'reminder of open problems (default: 4h)', parseLongDuration)
     .option('--state <directory>', 'where it records what was sent (default: ~/.local/state/rollcall/notify)')
     .option('--test', 'read the list, send a test message to each target, and exit')

@@ -72,6 +72,13 @@ it('delays a warning by the interval, but not a critical problem, and repeats af
   expect(pass(4 * 3_600, all)).toEqual(['open service-down web, open calls-fail db, open calls-slow db']);
 });
 
+it('does not delay a warning after it has said that everything is resolved', () => {
+  const { ended, pass } = notifier();
+  pass(40, [web]);
+  expect(pass(300, [ended(web)])).toEqual(['resolved service-down web']);
+  expect(pass(40, [problem('instances-down', 'cart', { severity: 'warning' })])).toEqual(['new instances-down cart']);
+});
+
 it('reports within two minutes that no member responds, and resolves nothing else', () => {
   const { pass, restart } = notifier({ targets: ['default/w*'], severity: 'critical' });
   pass(40, [web]);
