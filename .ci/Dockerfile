@@ -9,7 +9,7 @@ COPY --from=rust:1.100-slim-bookworm /usr/local/rustup /usr/local/rustup
 COPY --from=mambaorg/micromamba:2.10.0 /bin/micromamba /usr/local/bin/
 COPY --from=docker:28-cli /usr/local/bin/docker /usr/local/bin/
 ENV JAVA_HOME=/opt/java/openjdk CARGO_HOME=/usr/local/cargo RUSTUP_HOME=/usr/local/rustup
-ENV PATH=$PATH:/usr/local/go/bin:$JAVA_HOME/bin:/usr/share/maven/bin:$CARGO_HOME/bin
+ENV PATH=/usr/local/go/bin:$JAVA_HOME/bin:/usr/share/maven/bin:$CARGO_HOME/bin:$PATH
 # The checkout belongs to another user.
 RUN git config --system --add safe.directory '*'
 # The tests start Docker engines, whose overlays cannot lie on an overlay.
