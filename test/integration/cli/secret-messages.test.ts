@@ -34,8 +34,8 @@ it('quotes no part of a generated password that a template has put into a file',
   const password = fc.tuple(signs, fc.constantFrom('Hunter', '31337'), signs, fc.constantFrom('', 'Hunter'), signs);
   const property = fc.property(password, async (parts) => {
     const text = parts.join('');
-    // Such a line cannot be told from the next key.
-    fc.pre(!/\n\s*\w+\s*=/.test(text));
+    // Outside quotes, such a line of a .env file is the next key, which an error must name.
+    const hasNextKey = /\n\s*\w+\s*=/.test(text);
     const settings = [`a:\n  $value: ${text}\n  $secret: true`, `a: { $secret: true, $value: ${text} }`];
     const files = [
       ...settings.map((each) => `settings:\n${each.replace(/^/gm, '  ')}`),
@@ -46,8 +46,10 @@ it('quotes no part of a generated password that a template has put into a file',
     const reads = [
       ...files.map((file) => () => parseDeclarations(file, 'f', { namespace: 'default' })),
       ...settings.map((file) => () => parseKeys(file, 'f', 'yaml', '')),
-      ...[`A=${text}`, `A="${text}"`].map((file) => () => parseKeys(file, 'f', 'env', '')),
-      () => parseKeys(`A=${text}`, 'f', 'docker', ''),
+      ...(hasNextKey && text.includes('"') ? [] : [() => parseKeys(`A="${text}"`, 'f', 'env', '')]),
+      ...(hasNextKey ? [] : (['env', 'docker'] as const)).map(
+        (format) => () => parseKeys(`A=${text}`, 'f', format, ''),
+      ),
     ];
     for (const read of reads) expect(await errorOf(read)).not.toMatch(leak);
   });
