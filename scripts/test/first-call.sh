@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs Rollcall outside the checkout, and makes the first call of the README with it. Also runs on macOS.
+# Installs Rollcall outside the checkout, and makes the first call of the README with it. Written for macOS's bash 3.2 too.
 # Usage: scripts/test/first-call.sh [PACKAGE | GIT_URL | EXECUTABLE]    (default: the package of this built checkout)
 set -euo pipefail
 root="$(cd "$(dirname "$0")/../.." && pwd)"

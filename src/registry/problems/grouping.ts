@@ -204,6 +204,7 @@ function grouped(findings: readonly Finding[]): Problem[] {
         return { ...problem, evidence: evidence + (kind === 'instances-down' ? left : '') };
       });
   });
+  // Instances come first only if they cause the symptom. Otherwise, the silence of their host would hide it.
   const symptoms = (areOfInstances: boolean): Problem[] =>
     findings
       .filter((each) => isSymptom(each) && hasCause(each, 'instance', 'zone') === areOfInstances)
@@ -214,7 +215,7 @@ function grouped(findings: readonly Finding[]): Problem[] {
   ];
 }
 
-/** A symptom and its instances are one problem. An outage, or else the first, gives it its title, place and silence. */
+/** Joins the problems of one symptom. The title and subject are those of an outage, or else of the first problem. */
 function merged(all: readonly [Problem, ...Problem[]]): Problem {
   const [first, ...rest] = all.toSorted((a, b) => Number(isOutage(b)) - Number(isOutage(a))) as [Problem, ...Problem[]];
   const last = rest.at(-1);
