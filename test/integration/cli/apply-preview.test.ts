@@ -134,14 +134,16 @@ it('previews what the real run does, and accepts each dump', async () => {
       .filter((name) => before.get(name) !== after.get(name))
       .map((name) => [name, before.has(name) ? (after.has(name) ? 'changed' : 'removed') : 'created']);
     expect(diff.exitCode === 4 || diff.stderr.includes('lacks these permissions')).toBe(real.exitCode === 4);
-    if (real.exitCode === 4) expect([last.who, changed]).toEqual(['team', []]);
+    if (real.exitCode === 4) expect(last.who).toBe('team');
+    // A run that may not read all that it would prune applies the rest, and lists that before it fails.
+    if (real.exitCode === 4 && !real.stderr.includes('--prune cannot examine')) expect(changed).toEqual([]);
     else {
       const done = outcomesOf(listedBy(real));
       const claimed = Object.entries(done).filter(([, outcome]) => outcome !== 'blocked' && outcome !== 'kept');
       expect(Object.fromEntries(claimed)).toEqual(Object.fromEntries(changed));
       expect(outcomesOf(listedBy(diff))).toEqual(done);
-      expect(real.exitCode).toBe(Object.values(done).includes('blocked') ? 6 : 0);
-      if (real.exitCode === 6 || changed.length > 0) expect(diff.exitCode).toBe(real.exitCode || 9);
+      if (real.exitCode !== 4) expect(real.exitCode).toBe(Object.values(done).includes('blocked') ? 6 : 0);
+      if (real.exitCode !== 0 || changed.length > 0) expect(diff.exitCode).toBe(real.exitCode || 9);
       // A reviewer cannot know who will run it, so it names the identity on which a removal depends.
       const isForAnother = (note: string): boolean => note.startsWith('if token:') && !note.includes(last.who);
       const foreseen = listedBy(review).map((each) => (isForAnother(each.note) ? { ...each, outcome: 'kept' } : each));
