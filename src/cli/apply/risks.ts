@@ -1,10 +1,21 @@
 // Previews which changes members would reject because calls would fail, with their own guards.
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import type { Instance } from '../../client/types.ts';
 import { objectText, serviceOfObject } from '../../domain/applied.ts';
+import { statusDraining, statusUp } from '../../domain/instance-status.ts';
+import { syncKey } from '../../domain/instances/copy-marks.ts';
+import { type Addressed, replacedIds } from '../../domain/routing/shared-addresses.ts';
+import { sourceFields } from '../../domain/instances/registration-source.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import type { StoredPolicies } from './policies.ts';
 import { isChange, rejectedStep, type Step } from './steps.ts';
+
+interface Registered extends Pick<Instance, 'endpoints' | 'id' | 'incarnation' | 'leaseId'> {
+  readonly consul?: string | undefined;
+  readonly metadata?: Instance['metadata'] | undefined;
+  readonly status?: Instance['status'] | undefined;
+}
 
 interface Previewing {
   readonly client: RollcallClient;
@@ -30,12 +41,7 @@ export async function withRisks(
     if (callers === undefined || force) return;
     const hasTlsPolicy = Boolean(secure && !risks.get(secure) ? secure.policy?.tls : stored('secure'));
     const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
-    const applied = group.flatMap(({ operation }) => ('instance' in operation ? operation.instance : []));
-    const metadata = new Map([...instances, ...applied].map((each) => [each.id ?? '', each.metadata]));
-    for (const step of group)
-      if (step.phase === 'idle-removals') metadata.delete(step.name.slice(name.service.length + 1));
-    const ids = [...metadata.keys()].sort().map((id) => ({ id }));
-    const relayed = relayedOf(ids, ({ id }, key) => metadata.get(id)?.[key]);
+    const relayed = relayedOf(guardedInstances(instances, group), ({ metadata }, key) => metadata?.[key]);
     const surroundings = {
       ...read,
       ...relayed,
@@ -49,4 +55,21 @@ export async function withRisks(
     const risk = risks.get(step);
     return risk === undefined ? step : rejectedStep(step, risk);
   });
+}
+
+/** The instances of a service after the earlier phases. A guard ignores those whose address a later one has taken. */
+function guardedInstances(present: readonly Instance[], steps: readonly Step[]): Registered[] {
+  const applied = steps
+    .flatMap(({ operation }) => ('instance' in operation ? operation.instance : []))
+    .map((each) => ({ ...each, id: each.id ?? '', incarnation: Number.MAX_SAFE_INTEGER, leaseId: 0 }));
+  const byId = new Map<string, Registered>([...present, ...applied].map((each) => [each.id, each]));
+  for (const { name, phase } of steps) if (phase === 'idle-removals') byId.delete(name.slice(name.indexOf('/') + 1));
+  const replaced = replacedIds(Array.from(byId.values(), addressedOf));
+  return [...byId.values()].filter(({ id }) => !replaced.has(id)).sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+function addressedOf({ consul = '', endpoints, id, incarnation, leaseId, metadata, status }: Registered): Addressed {
+  const { address = '', port = 0 } = endpoints[0] ?? {};
+  const source = sourceFields({ consul, leaseId, isCopy: metadata?.[syncKey] !== undefined, weight: 0 });
+  return { id, incarnation, address, port, status: status === 'draining' ? statusDraining : statusUp, ...source };
 }

@@ -201,6 +201,18 @@ it('shows roles only with read=role:*, which changes none', async () => {
   expect(results[0]?.stderr).toContain('read=role:*');
 });
 
+it('previews a guard without the instances whose address another has taken', async () => {
+  const apply = `apply -f - -n taken ${pruning}`;
+  const relayed = { service: 'db', id: 'a', endpoints: ['m=tcp://127.0.0.1:1'], metadata: { [relayKey]: 'loopback' } };
+  const policies = [{ service: 'db', callers: { mode: 'open', allow: ['web'] } }];
+  await run(apply, 'merge', JSON.stringify({ instances: [relayed], policies }));
+  await run('register db --id b --ttl 1h --endpoint m=tcp://127.0.0.1:1 -n taken');
+  for (const flags of ['--diff', '']) {
+    const result = await run(`${apply} --output json ${flags}`, 'merge', JSON.stringify({ instances: [relayed] }));
+    expect(outcomesOf(listedBy(result))).toEqual({ 'callers taken/db': 'removed' });
+  }
+});
+
 it('warns a reviewer that the merge would lock itself out', async () => {
   const text = (allow: string): string => `roles: [{ name: other, allow: [${allow}], for: [token:other] }]`;
   await run('apply -f - --source admins', 'other', text('admin=*'));
