@@ -41,10 +41,14 @@ export async function withRisks(
     if (callers === undefined || force) return;
     const hasTlsPolicy = Boolean(secure && !risks.get(secure) ? secure.policy?.tls : stored('secure'));
     const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
-    const relayed = relayedOf(guardedInstances(instances, group), ({ metadata }, key) => metadata?.[key]);
+    const relayedAfter = (earlier: readonly Step[]): ReturnType<typeof relayedOf> =>
+      relayedOf(guardedInstances(instances, earlier), ({ metadata }, key) => metadata?.[key]);
+    const relayed = relayedAfter(group);
     const surroundings = {
       ...read,
       ...relayed,
+      // No program reports for a relay that the files add or remove, so each counts as behind.
+      behind: Math.max(0, read.behind + relayed.identities.size - relayedAfter([]).identities.size),
       hasTlsPolicy,
       clusterId: read.header.clusterId,
       nowMs: new SystemClock().wallMs(),

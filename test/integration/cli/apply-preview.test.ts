@@ -213,6 +213,19 @@ it('previews a guard without the instances whose address another has taken', asy
   }
 });
 
+it('previews a guard without the relay that the same run removes first', async () => {
+  const apply = `apply -f - -n idle ${pruning} --output json`;
+  const relayed = { service: 'db', id: 'a', endpoints: ['m=tcp://127.0.0.1:1'], metadata: { [relayKey]: 'loopback' } };
+  await run(
+    apply,
+    'merge',
+    JSON.stringify({ instances: [relayed], policies: [{ service: 'db', route: { v1: 100 } }] }),
+  );
+  const text = 'policies: [{ service: db, callers: { mode: enforce, allow: [web] } }]';
+  for (const flags of ['--diff', ''])
+    expect(outcomesOf(listedBy(await run(`${apply} ${flags}`, 'merge', text)))['callers idle/db']).toBe('created');
+});
+
 it('warns a reviewer that the merge would lock itself out', async () => {
   const text = (allow: string): string => `roles: [{ name: other, allow: [${allow}], for: [token:other] }]`;
   await run('apply -f - --source admins', 'other', text('admin=*'));
