@@ -108,6 +108,14 @@ async function stateOf(number: number): Promise<Map<string, string>> {
   return state;
 }
 
+/** The relays of these files have no program, so they confirm no enforced rule. */
+async function hasUnconfirmedRule(number: number): Promise<boolean> {
+  const reads = await Promise.all(
+    ['a', 'b'].map((each) => client.access.identities.callers({ namespace: each + number, service: 'db' })),
+  );
+  return reads.some(({ behind, rules }) => behind > 0 && rules[0]?.rule.mode === 'enforce');
+}
+
 type Listed = JsonFields<'rollcall.apply-changes.v1'>['objects'];
 const listedBy = ({ stdout }: CliResult): Listed => (JSON.parse(stdout) as { objects: Listed }).objects;
 const outcomesOf = (objects: Listed): Record<string, string> =>
@@ -142,8 +150,10 @@ it('previews what the real run does, and accepts each dump', async () => {
       const claimed = Object.entries(done).filter(([, outcome]) => outcome !== 'blocked' && outcome !== 'kept');
       expect(Object.fromEntries(claimed)).toEqual(Object.fromEntries(changed));
       expect(outcomesOf(listedBy(diff))).toEqual(done);
-      if (real.exitCode !== 4) expect(real.exitCode).toBe(Object.values(done).includes('blocked') ? 6 : 0);
-      if (real.exitCode !== 0 || changed.length > 0) expect(diff.exitCode).toBe(real.exitCode || 9);
+      const exitCode = real.exitCode === 4 ? 4 : Object.values(done).includes('blocked') ? 6 : 0;
+      if (real.exitCode === 7) expect(await hasUnconfirmedRule(number)).toBe(true);
+      else expect(real.exitCode).toBe(exitCode);
+      if (exitCode !== 0 || changed.length > 0) expect(diff.exitCode).toBe(exitCode || 9);
       // A reviewer cannot know who will run it, so it names the identity on which a removal depends.
       const isForAnother = (note: string): boolean => note.startsWith('if token:') && !note.includes(last.who);
       const foreseen = listedBy(review).map((each) => (isForAnother(each.note) ? { ...each, outcome: 'kept' } : each));
