@@ -1,21 +1,15 @@
 // Previews which changes members would reject because calls would fail, with their own guards.
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import { fromView, toSpec } from '../../client/convert.ts';
+import { byMainEndpoint } from '../../client/resolve/main-endpoints.ts';
 import type { Instance } from '../../client/types.ts';
 import { objectText, serviceOfObject } from '../../domain/applied.ts';
-import { statusDraining, statusUp } from '../../domain/instance-status.ts';
-import { syncKey } from '../../domain/instances/copy-marks.ts';
-import { type Addressed, replacedIds } from '../../domain/routing/shared-addresses.ts';
-import { sourceFields } from '../../domain/instances/registration-source.ts';
+import { replacedIds } from '../../domain/routing/shared-addresses.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
+import { instanceName } from './instances.ts';
 import type { StoredPolicies } from './policies.ts';
 import { isChange, rejectedStep, type Step } from './steps.ts';
-
-interface Registered extends Pick<Instance, 'endpoints' | 'id' | 'incarnation' | 'leaseId'> {
-  readonly consul?: string | undefined;
-  readonly metadata?: Instance['metadata'] | undefined;
-  readonly status?: Instance['status'] | undefined;
-}
 
 interface Previewing {
   readonly client: RollcallClient;
@@ -42,7 +36,7 @@ export async function withRisks(
     const hasTlsPolicy = Boolean(secure && !risks.get(secure) ? secure.policy?.tls : stored('secure'));
     const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
     const relayedAfter = (earlier: readonly Step[]): ReturnType<typeof relayedOf> =>
-      relayedOf(guardedInstances(instances, earlier), ({ metadata }, key) => metadata?.[key]);
+      relayedOf(guardedInstances(instances, earlier), ({ metadata }, key) => metadata[key]);
     const relayed = relayedAfter(group);
     const surroundings = {
       ...read,
@@ -62,18 +56,14 @@ export async function withRisks(
 }
 
 /** The instances of a service after the earlier phases. A guard ignores those whose address a later one has taken. */
-function guardedInstances(present: readonly Instance[], steps: readonly Step[]): Registered[] {
-  const applied = steps
-    .flatMap(({ operation }) => ('instance' in operation ? operation.instance : []))
-    .map((each) => ({ ...each, id: each.id ?? '', incarnation: Number.MAX_SAFE_INTEGER, leaseId: 0 }));
-  const byId = new Map<string, Registered>([...present, ...applied].map((each) => [each.id, each]));
-  for (const { name, phase } of steps) if (phase === 'idle-removals') byId.delete(name.slice(name.indexOf('/') + 1));
-  const replaced = replacedIds(Array.from(byId.values(), addressedOf));
-  return [...byId.values()].filter(({ id }) => !replaced.has(id)).sort((a, b) => (a.id < b.id ? -1 : 1));
-}
-
-function addressedOf({ consul = '', endpoints, id, incarnation, leaseId, metadata, status }: Registered): Addressed {
-  const { address = '', port = 0 } = endpoints[0] ?? {};
-  const source = sourceFields({ consul, leaseId, isCopy: metadata?.[syncKey] !== undefined, weight: 0 });
-  return { id, incarnation, address, port, status: status === 'draining' ? statusDraining : statusUp, ...source };
+function guardedInstances(present: readonly Instance[], steps: readonly Step[]): Instance[] {
+  const byName = new Map(present.map((each) => [instanceName(each).name, each]));
+  for (const { name, operation, phase } of steps) {
+    if (phase === 'idle-removals') byName.delete(name);
+    if ('instance' in operation)
+      byName.set(name, { ...fromView({ spec: toSpec(operation.instance) }), incarnation: Number.MAX_SAFE_INTEGER });
+  }
+  const all = [...byName.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+  const replaced = replacedIds(byMainEndpoint(all, undefined));
+  return all.filter(({ id }) => !replaced.has(id));
 }
