@@ -2,7 +2,7 @@
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { fromView, toSpec } from '../../client/convert.ts';
-import { byMainEndpoint } from '../../client/resolve/main-endpoints.ts';
+import { type Candidate, candidateOf } from '../../client/resolve/choosable.ts';
 import type { Instance } from '../../client/types.ts';
 import { objectText, serviceOfObject } from '../../domain/applied.ts';
 import { replacedIds } from '../../domain/routing/shared-addresses.ts';
@@ -35,14 +35,9 @@ export async function withRisks(
     if (callers === undefined || force) return;
     const hasTlsPolicy = Boolean(secure && !risks.get(secure) ? secure.policy?.tls : stored('secure'));
     const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
-    const relayedAfter = (earlier: readonly Step[]): ReturnType<typeof relayedOf> =>
-      relayedOf(guardedInstances(instances, earlier), ({ metadata }, key) => metadata[key]);
-    const relayed = relayedAfter(group);
     const surroundings = {
       ...read,
-      ...relayed,
-      // No program reports for a relay that the files add or remove, so each counts as behind.
-      behind: Math.max(0, read.behind + relayed.identities.size - relayedAfter([]).identities.size),
+      ...relayedOf(guardedInstances(instances, group), ({ instance }, key) => instance.metadata[key]),
       hasTlsPolicy,
       clusterId: read.header.clusterId,
       nowMs: new SystemClock().wallMs(),
@@ -55,15 +50,15 @@ export async function withRisks(
   });
 }
 
-/** The instances of a service after the earlier phases. A guard ignores those whose address a later one has taken. */
-function guardedInstances(present: readonly Instance[], steps: readonly Step[]): Instance[] {
+/** The instances after the earlier phases, except those without a port, or whose address a later one has taken. */
+function guardedInstances(present: readonly Instance[], steps: readonly Step[]): Candidate[] {
   const byName = new Map(present.map((each) => [instanceName(each).name, each]));
   for (const { name, operation, phase } of steps) {
     if (phase === 'idle-removals') byName.delete(name);
     if ('instance' in operation)
       byName.set(name, { ...fromView({ spec: toSpec(operation.instance) }), incarnation: Number.MAX_SAFE_INTEGER });
   }
-  const all = [...byName.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-  const replaced = replacedIds(byMainEndpoint(all, undefined));
-  return all.filter(({ id }) => !replaced.has(id));
+  const all = [...byName.values()].flatMap((each) => candidateOf(each, {}) ?? []);
+  const replaced = replacedIds(all);
+  return all.filter(({ id }) => !replaced.has(id)).sort((a, b) => (a.id < b.id ? -1 : 1));
 }

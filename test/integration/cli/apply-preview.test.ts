@@ -1,6 +1,6 @@
 // Random states, files and identities: `apply --diff` names what the real run does, and `apply` accepts each dump.
 import * as fc from 'fast-check';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { execute } from '../../../src/cli/apply/execution.ts';
 import { Permissions } from '../../../src/cli/apply/permissions.ts';
@@ -9,9 +9,21 @@ import type { JsonFields } from '../../../src/cli/output/json-documents.ts';
 import { IdentityOrders } from '../../../src/client/admin/identity-orders.ts';
 import { objectText } from '../../../src/domain/applied.ts';
 import { relayIdentityKey, relayKey } from '../../../src/domain/security/relays.ts';
+import { Sightings } from '../../../src/registry/api/issuer/sightings.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import type { CliResult } from '../../kit/fixtures/run-cli.ts';
+
+// The relays of these files have no programs, so pretend that they confirm each rule, as real ones do.
+const [{ gather }, { callers }] = [Sightings.prototype, IdentityOrders.prototype];
+beforeEach(() => {
+  vi.spyOn(Sightings.prototype, 'gather').mockImplementation(function (this: Sightings, target, revision) {
+    return gather.call(this, target, revision);
+  });
+  vi.spyOn(IdentityOrders.prototype, 'callers').mockImplementation(async function (this: IdentityOrders, ...given) {
+    return { ...(await callers.apply(this, given)), stalePrograms: [] };
+  });
+});
 
 const cluster = await startCluster();
 const client = cluster.client();
@@ -108,14 +120,6 @@ async function stateOf(number: number): Promise<Map<string, string>> {
   return state;
 }
 
-/** The relays of these files have no program, so they confirm no enforced rule. */
-async function hasUnconfirmedRule(number: number): Promise<boolean> {
-  const reads = await Promise.all(
-    ['a', 'b'].map((each) => client.access.identities.callers({ namespace: each + number, service: 'db' })),
-  );
-  return reads.some(({ behind, rules }) => behind > 0 && rules[0]?.rule.mode === 'enforce');
-}
-
 type Listed = JsonFields<'rollcall.apply-changes.v1'>['objects'];
 const listedBy = ({ stdout }: CliResult): Listed => (JSON.parse(stdout) as { objects: Listed }).objects;
 const outcomesOf = (objects: Listed): Record<string, string> =>
@@ -150,10 +154,8 @@ it('previews what the real run does, and accepts each dump', async () => {
       const claimed = Object.entries(done).filter(([, outcome]) => outcome !== 'blocked' && outcome !== 'kept');
       expect(Object.fromEntries(claimed)).toEqual(Object.fromEntries(changed));
       expect(outcomesOf(listedBy(diff))).toEqual(done);
-      const exitCode = real.exitCode === 4 ? 4 : Object.values(done).includes('blocked') ? 6 : 0;
-      if (real.exitCode === 7) expect(await hasUnconfirmedRule(number)).toBe(true);
-      else expect(real.exitCode).toBe(exitCode);
-      if (exitCode !== 0 || changed.length > 0) expect(diff.exitCode).toBe(exitCode || 9);
+      if (real.exitCode !== 4) expect(real.exitCode).toBe(Object.values(done).includes('blocked') ? 6 : 0);
+      if (real.exitCode !== 0 || changed.length > 0) expect(diff.exitCode).toBe(real.exitCode || 9);
       // A reviewer cannot know who will run it, so it names the identity on which a removal depends.
       const isForAnother = (note: string): boolean => note.startsWith('if token:') && !note.includes(last.who);
       const foreseen = listedBy(review).map((each) => (isForAnother(each.note) ? { ...each, outcome: 'kept' } : each));
@@ -234,6 +236,17 @@ it('previews a guard without the relay that the same run removes first', async (
   const text = 'policies: [{ service: db, callers: { mode: enforce, allow: [web] } }]';
   for (const flags of ['--diff', ''])
     expect(outcomesOf(listedBy(await run(`${apply} ${flags}`, 'merge', text)))['callers idle/db']).toBe('created');
+});
+
+it('previews a guard without the instances that have no port', async () => {
+  const endpoints = [{ address: '127.0.0.1', port: 0 }];
+  const instance = { namespace: 'portless', service: 'db', id: 'p', consul: '{}', endpoints };
+  await client.register({ instance, lifetime: { persistent: true } });
+  const text = 'policies: [{ service: db, callers: { mode: report, allow: [web] } }]';
+  for (const flags of ['--diff', '']) {
+    const result = await run(`apply -f - -n portless --output json ${flags}`, 'merge', text);
+    expect(outcomesOf(listedBy(result))).toEqual({ 'callers portless/db': 'created' });
+  }
 });
 
 it('warns a reviewer that the merge would lock itself out', async () => {
@@ -348,8 +361,7 @@ it('fails again while a relay lacks an unchanged rule', async () => {
   const text = 'policies: [{ service: db, callers: { mode: enforce, allow: [web] } }]';
   await run(`${apply} --force`, 'merge', text);
   const read = await client.access.identities.callers({ namespace: 'lost', service: 'db' });
-  const spy = vi.spyOn(IdentityOrders.prototype, 'callers').mockResolvedValue({ ...read, stalePrograms: ['db-1'] });
-  onTestFinished(() => spy.mockRestore());
+  vi.spyOn(IdentityOrders.prototype, 'callers').mockResolvedValue({ ...read, stalePrograms: ['db-1'] });
   for (const more of ['', '\nsettings: { a: 1 }']) {
     const { exitCode, stderr } = await run(apply, 'merge', text + more);
     expect([exitCode, stderr]).toEqual([7, expect.stringMatching(/1 unchanged.*db-1/s)]);
