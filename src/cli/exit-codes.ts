@@ -165,7 +165,8 @@ function hintOf(error: ClientError, takesStale: boolean): string {
   const ofProblem = problemHints.get(problemOf(error) ?? '');
   if (ofProblem !== undefined) return ofProblem;
   const { reason } = error;
-  if (reason === 'CALLS_AT_RISK') return 'do that and run the command again, or accept the risk with --force';
+  if (reason === 'CALLS_AT_RISK')
+    return `do that and run the command again${error.field === 'force' ? ', or accept the risk with --force' : ''}`;
   if (reason === 'NOT_ISSUING' || reason === 'NO_ISSUER' || reason === 'NO_IDENTITY')
     return 'see docs/guides/secure-calls.md';
   if (reason === 'LOGIN_UNAVAILABLE')

@@ -73,7 +73,8 @@ export async function comparePolicies(
 ): Promise<Comparison[]> {
   const { client, dropped, force, reason } = comparing;
   await checkRemotes(client, declared);
-  const { completedRule } = await import('../../server/request-rules.ts');
+  const { completedRule, tlsRiskOf } = await import('../../server/request-rules.ts');
+  const enforced = new Set(declared.filter(({ value }) => value.callers?.mode === 'enforce').map(objectText));
   return [...declared, ...dropped.filter(isPolicy)].map((policy: DeclaredPolicy | PolicyName): Comparison => {
     const { kind, name: service, namespace } = policy;
     const name = { namespace, service };
@@ -91,6 +92,9 @@ export async function comparePolicies(
       kind === 'callers'
         ? client.access.identities.setCallers(name, callers ?? undefined, { ifRevision, reason, force })
         : client.setPolicy(service, { namespace, reason, ...condition, ...options });
+    const rule = objectText({ kind: 'callers', namespace, name: service });
+    // Members judge a TLS policy by the present rule, and the files' rule comes later.
+    const risk = kind === 'secure' && enforced.has(rule) && tlsRiskOf(service, 'enforce', value.tls?.certificate ?? '');
     const guarded = stored?.guard && stored.value.route;
     return {
       kind,
@@ -102,8 +106,8 @@ export async function comparePolicies(
       isEqual:
         guarded && value.route ? hasSameEffect(guarded.shares, value.route.shares) : present?.digest === wanted?.digest,
       policy: complete,
-      needsAdmin: kind === 'secure' && policies.has(objectText({ kind: 'callers', namespace, name: service })),
-      obstacle: stored && obstacleOf(stored, value, clusterId),
+      needsAdmin: kind === 'secure' && policies.has(rule),
+      obstacle: risk ? { text: risk, isFinal: true } : stored && obstacleOf(stored, value, clusterId),
       phase: kind === 'callers' ? 'callers' : wanted === undefined ? 'policy-removals' : 'policies',
       operation: { send },
     };

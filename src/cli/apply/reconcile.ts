@@ -45,7 +45,11 @@ export async function reconcile(
   if (isDiff || !plan.steps.some((step) => isWrite(step, job))) {
     await printReport(context.output, { ...plan, source, isDiff, pending: 0 });
     for (const warning of plan.warnings) context.output.message(`warning: the real run may fail: ${warning}`);
-    if (!isDiff) await checkConfirmed(job, context, plan.steps);
+    await checkConfirmed(
+      job,
+      context,
+      plan.steps.filter((step) => !isChange(step)),
+    );
     checkReadable(job, context, plan);
     checkUnblocked(plan.steps);
     return plan.steps.some((step) => isChange(step) || (isDiff && step.isDrift)) ? exitCodes.different : exitCodes.ok;

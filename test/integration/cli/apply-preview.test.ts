@@ -15,6 +15,7 @@ import { cases, firstSeed } from '../../kit/project/effort.ts';
 import type { CliResult } from '../../kit/fixtures/run-cli.ts';
 
 // The relays of these files have no programs, so pretend that they confirm each rule, as real ones do.
+// oxlint-disable-next-line typescript/unbound-method -- the spies pass `this` on
 const [{ gather }, { callers }] = [Sightings.prototype, IdentityOrders.prototype];
 beforeEach(() => {
   vi.spyOn(Sightings.prototype, 'gather').mockImplementation(function (this: Sightings, target, revision) {
@@ -249,6 +250,22 @@ it('previews a guard without the instances that have no port', async () => {
   }
 });
 
+it('keeps the client certificate of xDS callers while the same run enforces the rule', async () => {
+  const apply = `apply -f - -n both ${pruning} --output json`;
+  const text = (mode: string, secure?: object): string =>
+    JSON.stringify({ policies: [{ service: 'db', callers: { mode, allow: ['web'] }, secure }] });
+  for (const [secure, outcome] of [
+    [{ trust: 'ca' }, 'blocked'],
+    [undefined, 'kept'],
+  ] as const) {
+    await run(apply, 'merge', text('report', { trust: 'ca', clientCertificate: 'own' }));
+    for (const flags of ['--diff', '']) {
+      const result = await run(`${apply} ${flags}`, 'merge', text('enforce', secure));
+      expect(outcomesOf(listedBy(result))).toEqual({ 'callers both/db': 'changed', 'secure both/db': outcome });
+    }
+  }
+});
+
 it('warns a reviewer that the merge would lock itself out', async () => {
   const text = (allow: string): string => `roles: [{ name: other, allow: [${allow}], for: [token:other] }]`;
   await run('apply -f - --source admins', 'other', text('admin=*'));
@@ -366,4 +383,5 @@ it('fails again while a relay lacks an unchanged rule', async () => {
     const { exitCode, stderr } = await run(apply, 'merge', text + more);
     expect([exitCode, stderr]).toEqual([7, expect.stringMatching(/1 unchanged.*db-1/s)]);
   }
+  expect(await run(`${apply} --diff`, 'review', text)).toMatchObject({ exitCode: 7 });
 });
