@@ -93,8 +93,9 @@ export async function comparePolicies(
         ? client.access.identities.setCallers(name, callers ?? undefined, { ifRevision, reason, force })
         : client.setPolicy(service, { namespace, reason, ...condition, ...options });
     const rule = objectText({ kind: 'callers', namespace, name: service });
-    // Members judge a TLS policy by the present rule, and the files' rule comes later.
-    const risk = kind === 'secure' && enforced.has(rule) && tlsRiskOf(service, 'enforce', value.tls?.certificate ?? '');
+    // A TLS policy must suit the present rule, and the files' rule that follows it.
+    const mode = enforced.has(rule) ? 'enforce' : (policies.get(rule)?.value.callers?.mode ?? 'open');
+    const risk = kind === 'secure' && tlsRiskOf(service, mode, value.tls?.certificate ?? '');
     const guarded = stored?.guard && stored.value.route;
     return {
       kind,

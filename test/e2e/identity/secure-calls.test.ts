@@ -199,8 +199,12 @@ it('shows a mere reader no caller that it may not read, unless the rule lists it
 
 it('lets only an administrator weaken the rule or the TLS policy', async () => {
   await admin('secure pay --trust roots --client-certificate own');
-  for (const flags of ['--trust roots', '--remove'])
-    expect((await attempt(`secure pay ${flags}`)).stderr).toContain('would reject its xDS callers');
+  for (const flags of ['--trust roots', '--remove']) {
+    const { stderr } = await attempt(`secure pay ${flags}`);
+    expect(stderr).toContain('would reject its xDS callers');
+    expect(stderr).not.toContain('--force');
+  }
+  expect((await attempt('callers pay --mode open')).stderr).toContain('or accept the risk with --force');
   await admin('role set operators --for token:spy --allow operate=*');
   for (const line of ['callers pay --mode report', 'callers pay --allow spy', 'secure pay --remove'])
     expect((await attemptAs('spy', line)).stderr).toContain('no right to admin default/pay');
