@@ -9,6 +9,7 @@ import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { inBatches } from './batches.ts';
 import { withoutHeaderValues } from './check-headers.ts';
 import type { ReconcileFlags } from './reconcile.ts';
+import { warnOfUnrelayed } from './unrelayed.ts';
 import { applyLimits } from './apply-limits.ts';
 import type { Declared } from './apply-file.ts';
 import type { CliContext, CliIo } from '../context.ts';
@@ -147,8 +148,11 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
     const { reconcile } = await import('./reconcile.ts');
     return withRetryNotices(context, (client) => reconcile(client, context, declarations, flags));
   }
-  // This reads nothing, so it needs only the permission to register.
-  await withRetryNotices(context, (client) => applyAll(client, context, batchesOf(declarations.instances)));
+  // This compares nothing, so it needs only the permission to register.
+  await withRetryNotices(context, async (client) => {
+    await applyAll(client, context, batchesOf(declarations.instances));
+    await warnOfUnrelayed(client, context.output, declarations.instances);
+  });
   return exitCodes.ok;
 }
 

@@ -15,6 +15,7 @@ import { Permissions } from './permissions.ts';
 import { isWrite, type Job, type Plan, planOf } from './plan.ts';
 import { printReport } from './report.ts';
 import { isChange, type Step } from './steps.ts';
+import { warnOfUnrelayed } from './unrelayed.ts';
 import { problemOf } from '../../domain/released-texts.ts';
 
 export interface ReconcileFlags {
@@ -41,6 +42,7 @@ export async function reconcile(
   const isDiff = flags.diff === true;
   const job = { client, permissions: await Permissions.of(client), declarations, source, prune, isDiff, force, reason };
   const plan = await planOf(job);
+  await warnOfUnrelayed(client, context.output, declarations.instances);
   // A run without a change takes no lock, since that would make a revision.
   if (isDiff || !plan.steps.some((step) => isWrite(step, job))) {
     await printReport(context.output, { ...plan, source, isDiff, pending: 0 });

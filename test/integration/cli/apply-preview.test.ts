@@ -1,6 +1,6 @@
 // Random states, files and identities: `apply --diff` names what the real run does, and `apply` accepts each dump.
 import * as fc from 'fast-check';
-import { beforeEach, expect, it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { parseDeclarations } from '../../../src/cli/apply/declarations.ts';
 import { execute } from '../../../src/cli/apply/execution.ts';
 import { Permissions } from '../../../src/cli/apply/permissions.ts';
@@ -9,22 +9,17 @@ import type { JsonFields } from '../../../src/cli/output/json-documents.ts';
 import { IdentityOrders } from '../../../src/client/admin/identity-orders.ts';
 import { objectText } from '../../../src/domain/applied.ts';
 import { relayIdentityKey, relayKey } from '../../../src/domain/security/relays.ts';
+import * as runRecords from '../../../src/registry/api/issuer/run-records.ts';
 import { Sightings } from '../../../src/registry/api/issuer/sightings.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import type { CliResult } from '../../kit/fixtures/run-cli.ts';
 
-// The relays of these files have no programs, so pretend that they confirm each rule, as real ones do.
-// oxlint-disable-next-line typescript/unbound-method -- the spies pass `this` on
-const [{ gather }, { callers }] = [Sightings.prototype, IdentityOrders.prototype];
-beforeEach(() => {
-  vi.spyOn(Sightings.prototype, 'gather').mockImplementation(function (this: Sightings, target, revision) {
-    return gather.call(this, target, revision);
-  });
-  vi.spyOn(IdentityOrders.prototype, 'callers').mockImplementation(async function (this: IdentityOrders, ...given) {
-    return { ...(await callers.apply(this, given)), stalePrograms: [] };
-  });
-});
+/** The relays of these files have no programs, so pretend that they confirm each rule, as real ones do. */
+function confirmRules(): void {
+  vi.spyOn(Sightings.prototype, 'gather').mockResolvedValue({ services: new Map(), behind: 0, silentMembers: [] });
+  vi.spyOn(runRecords, 'stalePrograms').mockReturnValue([]);
+}
 
 const cluster = await startCluster();
 const client = cluster.client();
@@ -37,6 +32,7 @@ const rules = {
   reader: 'read=* --allow read=key:*',
   auditor: 'read=role:*',
   keyless: 'read,register,operate=*',
+  registrar: 'register=*',
 };
 type Who = keyof typeof rules;
 
@@ -127,6 +123,7 @@ const outcomesOf = (objects: Listed): Record<string, string> =>
   Object.fromEntries(objects.map((each) => [objectText(each), each.outcome]));
 
 it('previews what the real run does, and accepts each dump', async () => {
+  confirmRules();
   let number = 0;
   const property = fc.property(files, fc.array(applying, { maxLength: 1 }), byHand, applying, async (...given) => {
     const [first, earlier, lines, last] = given;
@@ -227,6 +224,7 @@ it('previews a guard without the instances whose address another has taken', asy
 });
 
 it('previews a guard without the relay that the same run removes first', async () => {
+  confirmRules();
   const apply = `apply -f - -n idle ${pruning} --output json`;
   const relayed = { service: 'db', id: 'a', endpoints: ['m=tcp://127.0.0.1:1'], metadata: { [relayKey]: 'loopback' } };
   await run(
@@ -264,6 +262,30 @@ it('keeps the client certificate of xDS callers while the same run enforces the 
       expect(outcomesOf(listedBy(result))).toEqual({ 'callers both/db': 'changed', 'secure both/db': outcome });
     }
   }
+});
+
+it('warns of instances without a relay, if the caller may read their rule', async () => {
+  const text = (service: string): string =>
+    `instances: [{ service: ${service}, id: a, endpoints: [m=tcp://127.0.0.1:1] }]`;
+  for (const [service, mode] of Object.entries({ db: 'enforce', web: 'open' }))
+    await run(
+      'apply -f - -n bare',
+      'merge',
+      `policies: [{ service: ${service}, callers: { mode: ${mode}, allow: [a] } }]`,
+    );
+  for (const [flags, who, exitCode] of [
+    ['--diff', 'reader', 9],
+    ['', 'keyless', 0],
+    ['--source git', 'merge', 0],
+  ] as const) {
+    expect(await run(`apply -f - -n bare ${flags}`, who, text('db'))).toMatchObject({
+      exitCode,
+      stderr: expect.stringContaining('warning: bare/db has the mode enforce') as string,
+    });
+    expect((await run(`apply -f - -n bare ${flags}`, who, text('web'))).stderr).not.toContain('warning');
+  }
+  const { exitCode, stderr } = await run('apply -f - -n bare', 'registrar', text('db'));
+  expect([exitCode, stderr]).toEqual([0, '0 registered, 0 replaced, 1 unchanged\n']);
 });
 
 it('warns a reviewer that the merge would lock itself out', async () => {
