@@ -2,6 +2,7 @@ import { counted } from '../../base/text/quantities.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { relayKey } from '../../domain/security/relays.ts';
+import type { NamedService } from '../../domain/security/spiffe-id.ts';
 import type { Output } from '../output/output.ts';
 import type { Declared } from './apply-file.ts';
 import { groupBy } from './batches.ts';
@@ -13,12 +14,9 @@ export async function warnOfUnrelayed(
   declared: readonly Declared[],
 ): Promise<void> {
   const unrelayed = declared.map(({ instance }) => instance).filter(({ metadata }) => !metadata?.[relayKey]);
-  if (unrelayed.length === 0) return;
-  const listed = await client.access.identities.callers({ namespace: '', service: '' }).catch((error: unknown) => {
-    // Members may be too old for rules, and a warning must not fail the run.
-    if (!(error instanceof ClientError)) throw error;
-  });
-  const modes = new Map(listed?.rules.map(({ namespace, rule, service }) => [`${namespace}/${service}`, rule.mode]));
+  const [first] = unrelayed;
+  if (first === undefined) return;
+  const modes = await modesOf(client, first);
   for (const group of groupBy(unrelayed, ({ namespace, service }) => `${namespace}/${service}`)) {
     const [{ id, namespace, service }] = group;
     const mode = modes.get(`${namespace}/${service}`) ?? 'open';
@@ -27,5 +25,19 @@ export async function warnOfUnrelayed(
       `warning: ${namespace}/${service} has the mode ${mode}, but the files declare ${counted(group.length, 'instance')} ` +
         `without a relay, such as ${id}. Calls with TLS fail there, and any caller gets in; use \`rollcall run --relay\``,
     );
+  }
+}
+
+/** By `namespace/service`. Empty if members are too old or do not respond: a warning must not fail the run. */
+async function modesOf({ access }: RollcallClient, { namespace, service }: NamedService): Promise<Map<string, string>> {
+  try {
+    // Members would report the denied call of a pipeline that may only register as a problem.
+    const { allowed, enforcement } = await access.whoAmI({ can: { verb: 'read', service: `${namespace}/${service}` } });
+    if (!allowed && enforcement !== 'off') return new Map();
+    const { rules } = await access.identities.callers({ namespace: '', service: '' });
+    return new Map(rules.map((each) => [`${each.namespace}/${each.service}`, each.rule.mode]));
+  } catch (error) {
+    if (error instanceof ClientError) return new Map();
+    throw error;
   }
 }

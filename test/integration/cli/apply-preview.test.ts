@@ -284,8 +284,10 @@ it('warns of instances without a relay, if the caller may read their rule', asyn
     });
     expect((await run(`apply -f - -n bare ${flags}`, who, text('web'))).stderr).not.toContain('warning');
   }
+  const denied = vi.spyOn(IdentityOrders.prototype, 'callers');
   const { exitCode, stderr } = await run('apply -f - -n bare', 'registrar', text('db'));
   expect([exitCode, stderr]).toEqual([0, '0 registered, 0 replaced, 1 unchanged\n']);
+  expect(denied).not.toHaveBeenCalled();
 });
 
 it('warns a reviewer that the merge would lock itself out', async () => {
