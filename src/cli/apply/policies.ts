@@ -28,6 +28,11 @@ export interface StoredPolicies {
 
 export const noPolicies: StoredPolicies = { policies: new Map(), trustDomain: defaultTrustDomain, clusterId: '' };
 
+const certificateNeeded: Obstacle = {
+  text: 'the files enforce the rule, which would reject xDS callers without a certificate; keep its `clientCertificate`',
+  isFinal: true,
+};
+
 export function isPolicy(object: ObjectName<string>): object is PolicyName {
   return Object.hasOwn(policyForms, object.kind);
 }
@@ -73,7 +78,7 @@ export async function comparePolicies(
 ): Promise<Comparison[]> {
   const { client, dropped, force, reason } = comparing;
   await checkRemotes(client, declared);
-  const { completedRule, tlsRiskOf } = await import('../../server/request-rules.ts');
+  const { completedRule } = await import('../../server/request-rules.ts');
   const enforced = new Set(declared.filter(({ value }) => value.callers?.mode === 'enforce').map(objectText));
   return [...declared, ...dropped.filter(isPolicy)].map((policy: DeclaredPolicy | PolicyName): Comparison => {
     const { kind, name: service, namespace } = policy;
@@ -93,9 +98,9 @@ export async function comparePolicies(
         ? client.access.identities.setCallers(name, callers ?? undefined, { ifRevision, reason, force })
         : client.setPolicy(service, { namespace, reason, ...condition, ...options });
     const rule = objectText({ kind: 'callers', namespace, name: service });
-    // A TLS policy must suit the present rule, and the files' rule that follows it.
-    const mode = enforced.has(rule) ? 'enforce' : (policies.get(rule)?.value.callers?.mode ?? 'open');
-    const risk = kind === 'secure' && tlsRiskOf(service, mode, value.tls?.certificate ?? '');
+    // Members would accept both steps: they judge the rule by the calls from before the certificate has gone.
+    const isEnforcing = enforced.has(rule) && policies.get(rule)?.value.callers?.mode !== 'enforce';
+    const locksOut = isEnforcing && stored?.value.tls?.certificate && !value.tls?.certificate;
     const guarded = stored?.guard && stored.value.route;
     return {
       kind,
@@ -108,7 +113,7 @@ export async function comparePolicies(
         guarded && value.route ? hasSameEffect(guarded.shares, value.route.shares) : present?.digest === wanted?.digest,
       policy: complete,
       needsAdmin: kind === 'secure' && policies.has(rule),
-      obstacle: risk ? { text: risk, isFinal: true } : stored && obstacleOf(stored, value, clusterId),
+      obstacle: locksOut ? certificateNeeded : stored && obstacleOf(stored, value, clusterId),
       phase: kind === 'callers' ? 'callers' : wanted === undefined ? 'policy-removals' : 'policies',
       operation: { send },
     };

@@ -1,4 +1,4 @@
-// Previews which rules for callers members would reject because calls would fail, with their own guard.
+// Previews which changes members would reject because calls would fail, with their own guards.
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { fromView, toSpec } from '../../client/convert.ts';
@@ -22,17 +22,18 @@ export async function withRisks(
   steps: readonly Step[],
   { policies }: StoredPolicies,
 ): Promise<Step[]> {
-  const { relayedOf, riskOf } = await import('../../server/request-rules.ts');
+  const { relayedOf, riskOf, tlsRiskOf } = await import('../../server/request-rules.ts');
   const risks = new Map<Step, string | undefined>();
   const changes = steps.filter((step) => isChange(step) && ['callers', 'secure', 'instance'].includes(step.kind));
   const byService = groupBy(changes, (step) => `${step.namespace}/${serviceOfObject(step)}`);
   await mapConcurrently(byService, async (group) => {
+    const name = { namespace: group[0].namespace, service: serviceOfObject(group[0]) };
+    const stored = (kind: string) => policies.get(objectText({ kind, namespace: name.namespace, name: name.service }));
     const [secure, callers] = ['secure', 'callers'].map((kind) => group.find((step) => step.kind === kind));
+    const mode = stored('callers')?.value.callers?.mode ?? 'open';
+    if (secure) risks.set(secure, tlsRiskOf(name.service, mode, secure.policy?.tls?.certificate ?? ''));
     if (callers === undefined || force) return;
-    const name = { namespace: callers.namespace, service: callers.name };
-    const hasTlsPolicy = secure
-      ? Boolean(secure.policy?.tls)
-      : policies.has(objectText({ ...callers, kind: 'secure' }));
+    const hasTlsPolicy = Boolean(secure && !risks.get(secure) ? secure.policy?.tls : stored('secure'));
     const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
     const surroundings = {
       ...read,

@@ -116,7 +116,7 @@ function callersRiskOf(
 export function tlsRiskOf(service: string, mode: CallerRule['mode'], certificate: string): string | undefined {
   if (mode !== 'enforce' || certificate !== '') return undefined;
   const why = `${service} would reject its xDS callers, which would present no certificate`;
-  return `${why}; name their client certificate, or make this change while the mode is and stays report`;
+  return `${why}; name their client certificate, or set the mode report first`;
 }
 
 /**
