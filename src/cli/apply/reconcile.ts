@@ -42,16 +42,12 @@ export async function reconcile(
   const isDiff = flags.diff === true;
   const job = { client, permissions: await Permissions.of(client), declarations, source, prune, isDiff, force, reason };
   const plan = await planOf(job);
-  await warnOfUnrelayed(client, context.output, declarations.instances);
   // A run without a change takes no lock, since that would make a revision.
   if (isDiff || !plan.steps.some((step) => isWrite(step, job))) {
     await printReport(context.output, { ...plan, source, isDiff, pending: 0 });
-    for (const warning of plan.warnings) context.output.message(`warning: the real run may fail: ${warning}`);
-    await checkConfirmed(
-      job,
-      context,
-      plan.steps.filter((step) => !isChange(step)),
-    );
+    await warnOfUnrelayed(client, context.output, declarations.instances);
+    if (isDiff) await warnOfFailures(job, context, plan);
+    else await checkConfirmed(job, context, plan.steps);
     checkReadable(job, context, plan);
     checkUnblocked(plan.steps);
     return plan.steps.some((step) => isChange(step) || (isDiff && step.isDrift)) ? exitCodes.different : exitCodes.ok;
@@ -130,6 +126,7 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
   const pending = plan.steps.filter((step) => isChange(step) && !done.has(objectText(step))).length;
   await printReport(output, { steps, source: job.source, isDiff: false, pending, unpruned: plan.unpruned });
   if (failure === undefined) {
+    await warnOfUnrelayed(job.client, output, job.declarations.instances);
     await checkConfirmed(job, context, steps);
     checkReadable(job, context, plan);
     return checkUnblocked(steps);
@@ -151,6 +148,17 @@ async function checkConfirmed({ client }: Job, context: CliContext, steps: reado
     });
     if (error !== undefined)
       throw new CliError(error.exitCode, `${objectText(step)}: ${error.message}`, error.hint, error);
+  });
+}
+
+/** A preview does not wait for relays, and its exit code is about the files. */
+async function warnOfFailures(job: Job, context: CliContext, { steps, warnings }: Plan): Promise<void> {
+  const warn = (why: string): void => context.output.message(`warning: the real run may fail: ${why}`);
+  for (const warning of warnings) warn(warning);
+  const unchanged = steps.filter((step) => !isChange(step));
+  await checkConfirmed(job, { ...context, timeoutMs: 0 }, unchanged).catch((error: unknown) => {
+    if (!(error instanceof CliError)) throw error;
+    warn(error.message);
   });
 }
 

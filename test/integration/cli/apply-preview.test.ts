@@ -264,6 +264,12 @@ it('keeps the client certificate of xDS callers while the same run enforces the 
   }
 });
 
+it('creates a TLS policy without a client certificate together with an enforced rule, as a dump may have them', async () => {
+  const text = 'policies: [{ service: db, secure: { trust: ca }, callers: { mode: enforce, allow: [web] } }]';
+  const result = await run('apply -f - -n fresh --output json', 'merge', text);
+  expect(outcomesOf(listedBy(result))).toEqual({ 'callers fresh/db': 'created', 'secure fresh/db': 'created' });
+});
+
 it('warns of instances without a relay, if the caller may read their rule', async () => {
   const text = (service: string): string =>
     `instances: [{ service: ${service}, id: a, endpoints: [m=tcp://127.0.0.1:1] }]`;
@@ -407,5 +413,6 @@ it('fails again while a relay lacks an unchanged rule', async () => {
     const { exitCode, stderr } = await run(apply, 'merge', text + more);
     expect([exitCode, stderr]).toEqual([7, expect.stringMatching(/1 unchanged.*db-1/s)]);
   }
-  expect(await run(`${apply} --diff`, 'review', text)).toMatchObject({ exitCode: 7 });
+  const { exitCode, stderr } = await run(`${apply} --diff`, 'review', text);
+  expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/the real run may fail: .*db-1/)]);
 });
