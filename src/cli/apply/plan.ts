@@ -21,6 +21,7 @@ import { compareRoles, lockOutOf, noRoles } from './roles.ts';
 import { withRoutes } from './routes.ts';
 import { compareSettings } from './settings.ts';
 import { isChange, type Step, stepOf } from './steps.ts';
+import { withTlsPolicies } from './tls-policies.ts';
 
 export interface Job {
   readonly client: RollcallClient;
@@ -106,12 +107,13 @@ export async function planOf(job: Job): Promise<Plan> {
     forbidden: await forbiddenOf(permissions, job.prune && !isReview ? undeclared : []),
     force,
   };
-  const planned = await withRoutes(
+  const routed = await withRoutes(
     client,
     compared.map((each) => stepOf(each, ownership)),
     policies,
     member?.restoredRevision,
   );
+  const planned = await withTlsPolicies(job, routed, policies);
   await checkAccess(job, planned.filter(isChange), roles);
   checkCounts(planned, policies, roles);
   const hidden = job.prune ? unreadable : [];

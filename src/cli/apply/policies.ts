@@ -28,11 +28,6 @@ export interface StoredPolicies {
 
 export const noPolicies: StoredPolicies = { policies: new Map(), trustDomain: defaultTrustDomain, clusterId: '' };
 
-const certificateNeeded: Obstacle = {
-  text: 'the files enforce the rule, which would reject xDS callers without a certificate; keep its `clientCertificate`',
-  isFinal: true,
-};
-
 export function isPolicy(object: ObjectName<string>): object is PolicyName {
   return Object.hasOwn(policyForms, object.kind);
 }
@@ -79,7 +74,6 @@ export async function comparePolicies(
   const { client, dropped, force, reason } = comparing;
   await checkRemotes(client, declared);
   const { completedRule } = await import('../../server/request-rules.ts');
-  const enforced = new Set(declared.filter(({ value }) => value.callers?.mode === 'enforce').map(objectText));
   return [...declared, ...dropped.filter(isPolicy)].map((policy: DeclaredPolicy | PolicyName): Comparison => {
     const { kind, name: service, namespace } = policy;
     const name = { namespace, service };
@@ -97,10 +91,6 @@ export async function comparePolicies(
       kind === 'callers'
         ? client.access.identities.setCallers(name, callers ?? undefined, { ifRevision, reason, force })
         : client.setPolicy(service, { namespace, reason, ...condition, ...options });
-    const rule = objectText({ kind: 'callers', namespace, name: service });
-    // Members would accept both steps: they judge the rule by the calls from before the certificate has gone.
-    const isEnforcing = enforced.has(rule) && policies.get(rule)?.value.callers?.mode !== 'enforce';
-    const locksOut = isEnforcing && stored?.value.tls?.certificate && !value.tls?.certificate;
     const guarded = stored?.guard && stored.value.route;
     return {
       kind,
@@ -112,8 +102,8 @@ export async function comparePolicies(
       isEqual:
         guarded && value.route ? hasSameEffect(guarded.shares, value.route.shares) : present?.digest === wanted?.digest,
       policy: complete,
-      needsAdmin: kind === 'secure' && policies.has(rule),
-      obstacle: locksOut ? certificateNeeded : stored && obstacleOf(stored, value, clusterId),
+      needsAdmin: kind === 'secure' && policies.has(objectText({ kind: 'callers', namespace, name: service })),
+      obstacle: stored && obstacleOf(stored, value, clusterId),
       phase: kind === 'callers' ? 'callers' : wanted === undefined ? 'policy-removals' : 'policies',
       operation: { send },
     };

@@ -6,47 +6,88 @@ import { type Candidate, candidateOf } from '../../client/resolve/choosable.ts';
 import type { Instance } from '../../client/types.ts';
 import { objectText, serviceOfObject } from '../../domain/applied.ts';
 import { replacedIds } from '../../domain/routing/shared-addresses.ts';
+import type { CallerRule } from '../../domain/security/caller-rule.ts';
+import type { NamedService } from '../../domain/security/spiffe-id.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { instanceName } from './instances.ts';
 import type { StoredPolicies } from './policies.ts';
+import type { PolicyValue } from './policy-fields.ts';
 import { isChange, rejectedStep, type Step } from './steps.ts';
 
-interface Previewing {
+export interface Previewing {
   readonly client: RollcallClient;
   readonly force: boolean;
+}
+
+/** A service whose rule for callers or TLS policy the run examines. */
+export interface GuardedService {
+  readonly name: NamedService;
+  readonly secure: Step | undefined;
+  readonly callers: Step | undefined;
+  /** The changes of its instances. */
+  readonly instances: readonly Step[];
+  /** Before the run. */
+  readonly mode: CallerRule['mode'];
+  readonly tls: PolicyValue['tls'];
+}
+
+export function guardedServices(steps: readonly Step[], { policies }: StoredPolicies): GuardedService[] {
+  const relevant = steps.filter(({ kind }) => ['callers', 'secure', 'instance'].includes(kind));
+  return groupBy(relevant, (step) => `${step.namespace}/${serviceOfObject(step)}`).flatMap((group) => {
+    const [secure, callers] = ['secure', 'callers'].map((kind) => group.find((step) => step.kind === kind));
+    if (!secure && !callers) return [];
+    const name = { namespace: group[0].namespace, service: serviceOfObject(group[0]) };
+    const stored = (kind: string): PolicyValue | undefined =>
+      policies.get(objectText({ kind, namespace: name.namespace, name: name.service }))?.value;
+    const instances = group.filter((step) => step.kind === 'instance' && isChange(step));
+    return {
+      name,
+      secure,
+      callers,
+      instances,
+      mode: stored('callers')?.callers?.mode ?? 'open',
+      tls: stored('secure')?.tls,
+    };
+  });
 }
 
 /** Each guard sees the changes of earlier phases, as in the real run. */
 export async function withRisks(
   { client, force }: Previewing,
   steps: readonly Step[],
-  { policies }: StoredPolicies,
+  stored: StoredPolicies,
 ): Promise<Step[]> {
-  const { relayedOf, riskOf, tlsRiskOf } = await import('../../server/request-rules.ts');
+  const { tlsRiskOf } = await import('../../server/request-rules.ts');
   const risks = new Map<Step, string | undefined>();
-  const changes = steps.filter((step) => isChange(step) && ['callers', 'secure', 'instance'].includes(step.kind));
-  const byService = groupBy(changes, (step) => `${step.namespace}/${serviceOfObject(step)}`);
-  await mapConcurrently(byService, async (group) => {
-    const name = { namespace: group[0].namespace, service: serviceOfObject(group[0]) };
-    const stored = (kind: string) => policies.get(objectText({ kind, namespace: name.namespace, name: name.service }));
-    const [secure, callers] = ['secure', 'callers'].map((kind) => group.find((step) => step.kind === kind));
-    const mode = stored('callers')?.value.callers?.mode ?? 'open';
-    if (secure) risks.set(secure, tlsRiskOf(name.service, mode, secure.policy?.tls?.certificate ?? ''));
-    if (callers === undefined || force) return;
-    const hasTlsPolicy = Boolean(secure && !risks.get(secure) ? secure.policy?.tls : stored('secure'));
-    const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
-    const surroundings = {
-      ...read,
-      ...relayedOf(guardedInstances(instances, group), ({ instance }, key) => instance.metadata[key]),
-      hasTlsPolicy,
-      clusterId: read.header.clusterId,
-      nowMs: new SystemClock().wallMs(),
-    };
-    risks.set(callers, riskOf(read.rules[0]?.rule, callers.policy?.callers ?? undefined, surroundings));
+  await mapConcurrently(guardedServices(steps, stored), async (service) => {
+    const { callers, mode, name, secure } = service;
+    let { tls } = service;
+    if (secure && isChange(secure)) {
+      risks.set(secure, tlsRiskOf(name.service, mode, secure.policy?.tls?.certificate ?? ''));
+      if (risks.get(secure) === undefined) tls = secure.policy?.tls;
+    }
+    if (callers && isChange(callers) && !force)
+      risks.set(callers, await ruleRiskOf(client, { ...service, tls }, callers.policy?.callers ?? undefined));
   });
   return steps.map((step) => {
     const risk = risks.get(step);
     return risk === undefined ? step : rejectedStep(step, risk);
+  });
+}
+
+export async function ruleRiskOf(
+  client: RollcallClient,
+  { instances: changes, name, tls }: GuardedService,
+  rule: CallerRule | undefined,
+): Promise<string | undefined> {
+  const { relayedOf, riskOf } = await import('../../server/request-rules.ts');
+  const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
+  return riskOf(read.rules[0]?.rule, rule, {
+    ...read,
+    ...relayedOf(guardedInstances(instances, changes), ({ instance }, key) => instance.metadata[key]),
+    hasTlsPolicy: Boolean(tls),
+    clusterId: read.header.clusterId,
+    nowMs: new SystemClock().wallMs(),
   });
 }
 

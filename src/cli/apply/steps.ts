@@ -63,7 +63,7 @@ export function stepOf(comparison: Comparison, ownership: Ownership): Step {
 /** What becomes of a change that a member rejects, because it would make calls fail. */
 export function rejectedStep(step: Step, risk: string): Step {
   const note = `${risk}${step.kind === 'callers' ? ', or accept the risk with --force' : ''}`;
-  return { ...step, outcome: step.place ? 'blocked' : 'kept', note, digest: undefined };
+  return { ...step, outcome: step.place ? 'blocked' : 'kept', note, digest: undefined, interimDigest: undefined };
 }
 
 /** Whether the present content is the one of the record. */

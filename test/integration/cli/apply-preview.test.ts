@@ -264,10 +264,25 @@ it('keeps the client certificate of xDS callers while the same run enforces the 
   }
 });
 
-it('creates a TLS policy without a client certificate together with an enforced rule, as a dump may have them', async () => {
+it('warns of a TLS policy without a client certificate beside an enforced rule, and accepts it as in a dump', async () => {
   const text = 'policies: [{ service: db, secure: { trust: ca }, callers: { mode: enforce, allow: [web] } }]';
   const result = await run('apply -f - -n fresh --output json', 'merge', text);
   expect(outcomesOf(listedBy(result))).toEqual({ 'callers fresh/db': 'created', 'secure fresh/db': 'created' });
+  expect(result.stderr).toContain('warning: secure fresh/db: the enforced rule would reject xDS callers');
+});
+
+it.each(['report', 'enforce'])('keeps xDS callers in plaintext while the mode %s waits for a relay', async (mode) => {
+  const text = JSON.stringify({
+    instances: [{ service: 'db', id: 'a', endpoints: ['m=tcp://127.0.0.1:1'] }],
+    policies: [{ service: 'db', secure: { trust: 'ca', clientCertificate: 'own' }, callers: { mode, allow: ['web'] } }],
+  });
+  for (const [flags, outcome] of Object.entries({ '--diff': 'blocked', '': 'blocked', '--force': 'created' })) {
+    const result = await run(`apply -f - -n ${mode} ${pruning} --output json ${flags}`, 'merge', text);
+    expect(outcomesOf(listedBy(result))).toMatchObject({
+      [`callers ${mode}/db`]: outcome,
+      [`secure ${mode}/db`]: outcome,
+    });
+  }
 });
 
 it('warns of instances without a relay, if the caller may read their rule', async () => {

@@ -64,7 +64,7 @@ export function riskOf(
     if (former === 'enforce')
       return 'callers would use plaintext before the relays accept it; set the mode report first';
     if (former === 'report' && surroundings.hasTlsPolicy)
-      return 'Envoy and proxyless gRPC would still use TLS; run `rollcall secure SERVICE --remove` first';
+      return 'Envoy and proxyless gRPC would still use TLS; run `rollcall secure SERVICE --remove` first, or prune `secure` from your files';
     return former === 'report' && behind > 0
       ? 'not all relays have the mode report yet; wait a few seconds'
       : undefined;

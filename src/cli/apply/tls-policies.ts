@@ -1,0 +1,43 @@
+// A TLS policy and the rule for callers decide together whether xDS callers get through. Members judge one at a time.
+import { objectText } from '../../domain/applied.ts';
+import type { CallerRule } from '../../domain/security/caller-rule.ts';
+import { mapConcurrently } from './batches.ts';
+import type { StoredPolicies } from './policies.ts';
+import { type GuardedService, guardedServices, type Previewing, ruleRiskOf } from './risks.ts';
+import { isChange, rejectedStep, type Step } from './steps.ts';
+
+const lacksCertificate = 'the enforced rule would reject xDS callers without a certificate; name a `clientCertificate`';
+
+/** Holds back a TLS policy that does not suit the rule which the same run sets after it. */
+export async function withTlsPolicies(
+  previewing: Previewing,
+  steps: readonly Step[],
+  stored: StoredPolicies,
+): Promise<Step[]> {
+  const revised = new Map<Step, Step>();
+  await mapConcurrently(guardedServices(steps, stored), async (service) => {
+    const { callers, secure } = service;
+    const rule = callers?.outcome === 'blocked' ? undefined : callers?.policy?.callers;
+    if (!secure || !rule) return;
+    const risk = isChange(secure) ? await riskOf(previewing, service, secure, rule) : undefined;
+    if (risk !== undefined) revised.set(secure, rejectedStep(secure, risk));
+    // Members store this pair, so a dump may have it.
+    else if (rule.mode === 'enforce' && secure.policy?.tls && !secure.policy.tls.certificate)
+      revised.set(secure, { ...secure, warnings: [`warning: ${objectText(secure)}: ${lacksCertificate}`] });
+  });
+  return steps.map((step) => revised.get(step) ?? step);
+}
+
+async function riskOf(
+  { client, force }: Previewing,
+  service: GuardedService,
+  secure: Step,
+  rule: CallerRule,
+): Promise<string | undefined> {
+  const { mode, tls } = service;
+  if (rule.mode === 'open' || mode === 'enforce') return undefined;
+  // Members would judge the rule by the calls from before the certificate has gone.
+  if (rule.mode === 'enforce' && tls?.certificate && !secure.policy?.tls?.certificate) return lacksCertificate;
+  // The instances accept TLS once they are ready for the mode report.
+  return tls || mode === 'report' || force ? undefined : ruleRiskOf(client, service, { ...rule, mode: 'report' });
+}
