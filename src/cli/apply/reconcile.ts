@@ -135,19 +135,24 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
   throw new CliError(failure.exitCode, `${failure.message}; a second run applies the rest`, failure.hint, failure);
 }
 
-/** Also unchanged rules, since the run that has stored one may have failed here. */
+/** Waits for changed rules, and for all enforced ones, since the run that has stored one may have failed here. */
 async function checkConfirmed({ client }: Job, context: CliContext, steps: readonly Step[]): Promise<void> {
-  const enforced = steps.filter(({ outcome, policy }) => outcome !== 'blocked' && policy?.callers?.mode === 'enforce');
-  const lacksRecords = enforced.length > 0 && (await warnOfOlderMembers(client, context));
-  await mapConcurrently(enforced, async (step) => {
+  const enforces = ({ policy }: Step): boolean => policy?.callers?.mode === 'enforce';
+  const rules = steps.filter(
+    (step) => step.policy?.callers && (isChange(step) || (step.outcome === 'unchanged' && enforces(step))),
+  );
+  const lacksRecords = rules.some(enforces) && (await warnOfOlderMembers(client, context));
+  await mapConcurrently(rules, async (step) => {
     const name = { namespace: step.namespace, service: step.name };
-    const { error } = await untilConfirmed(context, {}, true, async () => {
+    const { error } = await untilConfirmed(context, {}, enforces(step), async () => {
       const read = await client.access.identities.callers(name);
       // Programs that have just started count as behind, and a deployment may start one after the other.
       return isChange(step) || lacksRecords ? read : { ...read, behind: 0 };
     });
-    if (error !== undefined)
-      throw new CliError(error.exitCode, `${objectText(step)}: ${error.message}`, error.hint, error);
+    if (error === undefined) return;
+    const message = `${objectText(step)}: ${error.message}`;
+    if (enforces(step)) throw new CliError(error.exitCode, message, error.hint, error);
+    context.output.message(`warning: ${message}`);
   });
 }
 

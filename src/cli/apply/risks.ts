@@ -75,14 +75,16 @@ export async function withRisks(
   });
 }
 
+/** @param isFirst Judge it as if the service had no rule yet. */
 export async function ruleRiskOf(
   client: RollcallClient,
   { instances: changes, name, tls }: GuardedService,
   rule: CallerRule | undefined,
+  isFirst = false,
 ): Promise<string | undefined> {
   const { relayedOf, riskOf } = await import('../../server/request-rules.ts');
   const [read, { instances }] = await Promise.all([client.access.identities.callers(name), client.discover(name)]);
-  return riskOf(read.rules[0]?.rule, rule, {
+  return riskOf(isFirst ? undefined : read.rules[0]?.rule, rule, {
     ...read,
     ...relayedOf(guardedInstances(instances, changes), ({ instance }, key) => instance.metadata[key]),
     hasTlsPolicy: Boolean(tls),

@@ -35,9 +35,12 @@ async function riskOf(
   rule: CallerRule,
 ): Promise<string | undefined> {
   const { mode, tls } = service;
-  if (rule.mode === 'open' || mode === 'enforce') return undefined;
+  const wanted = secure.policy?.tls;
   // Members would judge the rule by the calls from before the certificate has gone.
-  if (rule.mode === 'enforce' && tls?.certificate && !secure.policy?.tls?.certificate) return lacksCertificate;
+  if (tls?.certificate && !wanted?.certificate && rule.mode === 'enforce' && mode !== 'enforce')
+    return lacksCertificate;
+  // With other names than the rule's identity, the programs may speak TLS themselves.
+  if (tls || force || (rule.mode === 'open' && wanted?.names?.length)) return undefined;
   // The instances accept TLS once they are ready for the mode report.
-  return tls || mode === 'report' || force ? undefined : ruleRiskOf(client, service, { ...rule, mode: 'report' });
+  return ruleRiskOf(client, service, { ...rule, mode: 'report' }, true);
 }

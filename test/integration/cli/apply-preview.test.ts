@@ -271,19 +271,21 @@ it('warns of a TLS policy without a client certificate beside an enforced rule, 
   expect(result.stderr).toContain('warning: secure fresh/db: the enforced rule would reject xDS callers');
 });
 
-it.each(['report', 'enforce'])('keeps xDS callers in plaintext while the mode %s waits for a relay', async (mode) => {
-  const text = JSON.stringify({
-    instances: [{ service: 'db', id: 'a', endpoints: ['m=tcp://127.0.0.1:1'] }],
-    policies: [{ service: 'db', secure: { trust: 'ca', clientCertificate: 'own' }, callers: { mode, allow: ['web'] } }],
-  });
-  for (const [flags, outcome] of Object.entries({ '--diff': 'blocked', '': 'blocked', '--force': 'created' })) {
-    const result = await run(`apply -f - -n ${mode} ${pruning} --output json ${flags}`, 'merge', text);
-    expect(outcomesOf(listedBy(result))).toMatchObject({
-      [`callers ${mode}/db`]: outcome,
-      [`secure ${mode}/db`]: outcome,
+it.each(['open', 'report', 'enforce'])(
+  'keeps xDS callers in plaintext while the mode %s lacks a relay',
+  async (mode) => {
+    const text = JSON.stringify({
+      instances: [{ service: 'db', id: 'a', endpoints: ['m=tcp://127.0.0.1:1'] }],
+      policies: [
+        { service: 'db', secure: { trust: 'ca', clientCertificate: 'own' }, callers: { mode, allow: ['web'] } },
+      ],
     });
-  }
-});
+    for (const [flags, outcome] of Object.entries({ '--diff': 'blocked', '': 'blocked', '--force': 'created' })) {
+      const result = await run(`apply -f - -n ${mode} ${pruning} --output json ${flags}`, 'merge', text);
+      expect(outcomesOf(listedBy(result))).toHaveProperty([`secure ${mode}/db`], outcome);
+    }
+  },
+);
 
 it('warns of instances without a relay, if the caller may read their rule', async () => {
   const text = (service: string): string =>
@@ -430,4 +432,27 @@ it('fails again while a relay lacks an unchanged rule', async () => {
   }
   const { exitCode, stderr } = await run(`${apply} --diff`, 'review', text);
   expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/the real run may fail: .*db-1/)]);
+});
+
+it('returns from enforce only once the relays accept plaintext, and warns if one does not', async () => {
+  const apply = (mode: string, flags = ''): Promise<CliResult> =>
+    run(
+      `apply -f - -n back ${flags}`,
+      'merge',
+      `policies: [{ service: db, callers: { mode: ${mode}, allow: [web] } }]`,
+    );
+  await apply('enforce');
+  const confirmed = { services: new Map(), behind: 0, silentMembers: [] };
+  const behind = { ...confirmed, behind: 1 };
+  // For the plan, the guard, and the first reading after the change.
+  const gather = vi.spyOn(Sightings.prototype, 'gather').mockResolvedValue(confirmed);
+  for (let i = 0; i < 3; i++) gather.mockResolvedValueOnce(behind);
+  expect(await apply('report')).toMatchObject({
+    exitCode: 0,
+    stderr: '0 created, 1 changed, 0 removed, 0 unchanged\n',
+  });
+  expect(gather).toHaveBeenCalledTimes(4);
+  gather.mockResolvedValue(behind);
+  const { exitCode, stderr } = await apply('open', '--force --timeout 1s');
+  expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/warning: callers back.db: .*did not confirm/)]);
 });
