@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { homeAt } from '../../../scripts/demo/home.ts';
 import { isAlive, readRunRecord } from '../../../scripts/demo/run-record.ts';
 import { steps } from '../../../scripts/demo/steps.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
@@ -61,6 +62,8 @@ describe('npm start', () => {
   }
 
   it('runs every step on the data of an interrupted run, and leaves nothing running', async () => {
+    // Both runs use the same ports. Only a claim of this process keeps other tests away from them throughout.
+    await homeAt(directory);
     const first = show();
     await expect.poll(() => first.output).toContain('registered through');
     const started = readRunRecord(join(directory, 'show.json'))?.processes ?? [];
@@ -75,7 +78,9 @@ describe('npm start', () => {
     expect(started.filter(({ pid }) => isAlive(pid))).toEqual([]);
 
     const second = show('--once');
-    expect([await second.exitCode(), second.output]).toEqual([0, expect.any(String)]);
+    const exitCode = await second.exitCode();
+    // Reporters cut a long text off, and the cause is near its end.
+    expect([exitCode, second.output.match(/FAILED.*/s)?.[0]]).toEqual([0, undefined]);
     expect(second.output).toContain('start 2 on this data');
     const summary = second.output.slice(second.output.indexOf('Summary'));
     for (const { title } of steps) expect(summary).toContain(title);
