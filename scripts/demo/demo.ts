@@ -1,6 +1,5 @@
 // `npm start`: three members, a fleet of real gRPC servers, and what happens when some of them are killed. `--help`
 // says more.
-import { isWindows, wslHint } from '../../src/base/system-platform.ts';
 import { defaultHome, homeAt, rotateLogs } from './home.ts';
 import { parseDemoOptions, type DemoOptions, usage } from './options.ts';
 import { findStartupConflict } from './startup-conflict.ts';
@@ -8,7 +7,6 @@ import { Run } from './run.ts';
 import { Screen, wantsColours } from './screen.ts';
 
 async function main(options: DemoOptions): Promise<number> {
-  if (isWindows()) return reject([`The demo does not run on Windows: ${wslHint}.`]);
   await import('../build/prepare.ts');
   const startMs = performance.now();
   const screen = new Screen({

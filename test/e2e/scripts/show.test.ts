@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -90,6 +90,15 @@ describe('npm start', () => {
     expectNobodyLeft(second, 11);
     // Not a terminal: plain text.
     expect(second.output).not.toContain('\u001b');
+  });
+
+  it('gets the options after `--`', () => {
+    const { status, stdout } = spawnSync('npm', ['start', '--', '--help'], {
+      cwd: root,
+      encoding: 'utf8',
+      timeout: 60_000,
+    });
+    expect([status, stdout]).toEqual([0, expect.stringContaining('Usage: npm start')]);
   });
 
   it('names the step that failed, shows the logs, and leaves nothing running', async () => {
