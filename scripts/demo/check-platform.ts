@@ -1,4 +1,4 @@
-// Runs before `npm start`, whose `exec` lets signals reach the demo, but would fail on Windows without saying why.
+// `npm start` uses `exec` so that the demo receives signals. Windows has no `exec`, so report a clear error first.
 import { isWindows, wslHint } from '../../src/base/system-platform.ts';
 
 if (isWindows()) {

@@ -7,6 +7,7 @@ import { homeAt } from '../../../scripts/demo/home.ts';
 import { isAlive, readRunRecord } from '../../../scripts/demo/run-record.ts';
 import { steps } from '../../../scripts/demo/steps.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
+import { fakePlatform } from '../../kit/fixtures/platform.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { root } from '../../kit/project/project.ts';
 
@@ -62,7 +63,7 @@ describe('npm start', () => {
   }
 
   it('runs every step on the data of an interrupted run, and leaves nothing running', async () => {
-    // Both runs use the same ports. Only a claim of this process keeps other tests away from them throughout.
+    // Both runs use the same ports. Reserve them in this process, so that no other test takes one.
     await homeAt(directory);
     const first = show();
     await expect.poll(() => first.output).toContain('registered through');
@@ -79,7 +80,7 @@ describe('npm start', () => {
 
     const second = show('--once');
     const exitCode = await second.exitCode();
-    // Reporters cut a long text off, and the cause is near its end.
+    // Reporters truncate long output, and the cause is near the end.
     expect([exitCode, second.output.match(/FAILED.*/s)?.[0]]).toEqual([0, undefined]);
     expect(second.output).toContain('start 2 on this data');
     const summary = second.output.slice(second.output.indexOf('Summary'));
@@ -92,13 +93,17 @@ describe('npm start', () => {
     expect(second.output).not.toContain('\u001b');
   });
 
-  it('gets the options after `--`', () => {
-    const { status, stdout } = spawnSync('npm', ['start', '--', '--help'], {
-      cwd: root,
-      encoding: 'utf8',
-      timeout: 60_000,
-    });
+  const options = { cwd: root, encoding: 'utf8', timeout: 60_000 } as const;
+
+  it('passes options on to the demo', () => {
+    const { status, stdout } = spawnSync('npm', ['start', '--', '--help'], options);
     expect([status, stdout]).toEqual([0, expect.stringContaining('Usage: npm start')]);
+  });
+
+  it('points to WSL on Windows', () => {
+    const env = fakePlatform('win32');
+    const { status, stderr } = spawnSync(process.execPath, ['scripts/demo/check-platform.ts'], { ...options, env });
+    expect([status, stderr]).toEqual([1, expect.stringMatching(/^The demo does not run on Windows: .*WSL 2/)]);
   });
 
   it('names the step that failed, shows the logs, and leaves nothing running', async () => {
