@@ -12,7 +12,7 @@ import { type DeclaredPolicy, policyFields, policyForms, type PolicyValue } from
 type PolicyName = ObjectName<PolicyObjectKind>;
 
 interface StoredPolicy extends PolicyName {
-  readonly value: PolicyValue;
+  readonly value: NonNullable<Comparison['policy']>;
   readonly revision: number;
   readonly guard?: Guard | undefined;
   /** Of a rule for callers: the cluster in which it was set. */

@@ -27,7 +27,7 @@ export interface GuardedService {
   /** The changes of its instances. */
   readonly instances: readonly Step[];
   /** Before the run. */
-  readonly mode: CallerRule['mode'];
+  readonly rule: CallerRule | undefined;
   readonly tls: PolicyValue['tls'];
 }
 
@@ -37,7 +37,7 @@ export function guardedServices(steps: readonly Step[], { policies }: StoredPoli
     const [secure, callers] = ['secure', 'callers'].map((kind) => group.find((step) => step.kind === kind));
     if (!secure && !callers) return [];
     const name = { namespace: group[0].namespace, service: serviceOfObject(group[0]) };
-    const stored = (kind: string): PolicyValue | undefined =>
+    const stored = (kind: string): Step['policy'] =>
       policies.get(objectText({ kind, namespace: name.namespace, name: name.service }))?.value;
     const instances = group.filter((step) => step.kind === 'instance' && isChange(step));
     return {
@@ -45,7 +45,7 @@ export function guardedServices(steps: readonly Step[], { policies }: StoredPoli
       secure,
       callers,
       instances,
-      mode: stored('callers')?.callers?.mode ?? 'open',
+      rule: stored('callers')?.callers ?? undefined,
       tls: stored('secure')?.tls,
     };
   });
@@ -60,10 +60,10 @@ export async function withRisks(
   const { tlsRiskOf } = await import('../../server/request-rules.ts');
   const risks = new Map<Step, string | undefined>();
   await mapConcurrently(guardedServices(steps, stored), async (service) => {
-    const { callers, mode, name, secure } = service;
+    const { callers, name, rule, secure } = service;
     let { tls } = service;
     if (secure && isChange(secure)) {
-      risks.set(secure, tlsRiskOf(name.service, mode, secure.policy?.tls?.certificate ?? ''));
+      risks.set(secure, tlsRiskOf(name.service, rule?.mode ?? 'open', secure.policy?.tls?.certificate ?? ''));
       if (risks.get(secure) === undefined) tls = secure.policy?.tls;
     }
     if (callers && isChange(callers) && !force)

@@ -8,7 +8,7 @@ import { isChange, rejectedStep, type Step } from './steps.ts';
 
 const lacksCertificate = 'the enforced rule would reject xDS callers without a certificate; name a `clientCertificate`';
 
-/** Holds back a TLS policy that does not suit the rule which the same run sets after it. */
+/** Holds back a TLS policy that does not suit the rule which the service has after the run. */
 export async function withTlsPolicies(
   previewing: Previewing,
   steps: readonly Step[],
@@ -17,7 +17,7 @@ export async function withTlsPolicies(
   const revised = new Map<Step, Step>();
   await mapConcurrently(guardedServices(steps, stored), async (service) => {
     const { callers, secure } = service;
-    const rule = callers?.outcome === 'blocked' ? undefined : callers?.policy?.callers;
+    const rule = callers && isChange(callers) ? callers.policy?.callers : service.rule;
     if (!secure || !rule) return;
     const risk = isChange(secure) ? await riskOf(previewing, service, secure, rule) : undefined;
     if (risk !== undefined) revised.set(secure, rejectedStep(secure, risk));
@@ -34,10 +34,10 @@ async function riskOf(
   secure: Step,
   rule: CallerRule,
 ): Promise<string | undefined> {
-  const { mode, tls } = service;
+  const { rule: present, tls } = service;
   const wanted = secure.policy?.tls;
   // Members would judge the rule by the calls from before the certificate has gone.
-  if (tls?.certificate && !wanted?.certificate && rule.mode === 'enforce' && mode !== 'enforce')
+  if (tls?.certificate && !wanted?.certificate && rule.mode === 'enforce' && present?.mode !== 'enforce')
     return lacksCertificate;
   // With other names than the rule's identity, the programs may speak TLS themselves.
   if (tls || force || (rule.mode === 'open' && wanted?.names?.length)) return undefined;

@@ -1,9 +1,9 @@
 import { counted } from '../../base/text/quantities.ts';
-import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { relayKey } from '../../domain/security/relays.ts';
 import type { NamedService } from '../../domain/security/spiffe-id.ts';
 import type { Output } from '../output/output.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import type { Declared } from './apply-file.ts';
 import { groupBy } from './batches.ts';
 
@@ -16,10 +16,10 @@ export async function warnOfUnrelayed(
   const unrelayed = declared.map(({ instance }) => instance).filter(({ metadata }) => !metadata?.[relayKey]);
   const [first] = unrelayed;
   if (first === undefined) return;
-  const modes = await modesOf(client, first);
+  const modes = await unlessRejected(modesOf(client, first));
   for (const group of groupBy(unrelayed, ({ namespace, service }) => `${namespace}/${service}`)) {
     const [{ id, namespace, service }] = group;
-    const mode = modes.get(`${namespace}/${service}`) ?? 'open';
+    const mode = modes?.get(`${namespace}/${service}`) ?? 'open';
     if (mode === 'open') continue;
     output.message(
       `warning: ${namespace}/${service} has the mode ${mode}, but the files declare ${counted(group.length, 'instance')} ` +
@@ -28,16 +28,11 @@ export async function warnOfUnrelayed(
   }
 }
 
-/** By `namespace/service`. Empty if members are too old or do not respond: a warning must not fail the run. */
+/** By `namespace/service`. */
 async function modesOf({ access }: RollcallClient, { namespace, service }: NamedService): Promise<Map<string, string>> {
-  try {
-    // Members would report the denied call of a pipeline that may only register as a problem.
-    const { allowed, enforcement } = await access.whoAmI({ can: { verb: 'read', service: `${namespace}/${service}` } });
-    if (!allowed && enforcement !== 'off') return new Map();
-    const { rules } = await access.identities.callers({ namespace: '', service: '' });
-    return new Map(rules.map((each) => [`${each.namespace}/${each.service}`, each.rule.mode]));
-  } catch (error) {
-    if (error instanceof ClientError) return new Map();
-    throw error;
-  }
+  // Members would report the denied call of a pipeline that may only register as a problem.
+  const { allowed, enforcement } = await access.whoAmI({ can: { verb: 'read', service: `${namespace}/${service}` } });
+  if (!allowed && enforcement !== 'off') return new Map();
+  const { rules } = await access.identities.callers({ namespace: '', service: '' });
+  return new Map(rules.map((each) => [`${each.namespace}/${each.service}`, each.rule.mode]));
 }

@@ -1,7 +1,9 @@
 import { type Command, Option } from 'commander';
+import { listText } from '../../base/text/quantities.ts';
 import type { ServiceTls } from '../../client/types.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { unlessRejected } from '../unless-rejected.ts';
 import { collecting, single } from '../values.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from '../policies/policy-list.ts';
 
@@ -56,12 +58,15 @@ export function addSecureCommand(program: Command, io: CliIo): void {
         const set = await client.setPolicy(service, { namespace: context.namespace, tls, reason });
         await showPolicySet(context, secrets, { service, what: tls === null ? '' : tlsText(tls) }, set);
         if (tls === null || names !== undefined) return;
-        if (
-          (await client.access.identities.callers({ namespace: context.namespace, service }).catch(() => undefined))
-            ?.rules.length
-        )
-          return;
-        context.output.message(`without --name, every certificate signed by ${trust} is accepted for ${service}`);
+        const read = await unlessRejected(client.access.identities.callers({ namespace: context.namespace, service }));
+        if (!read?.rules.length)
+          context.output.message(`without --name, every certificate signed by ${trust} is accepted for ${service}`);
+        else if (read.withoutRelay.length > 0) {
+          context.output.message(
+            `warning: calls with TLS fail at these instances, which have no relay: ${listText(read.withoutRelay, 5)}; ` +
+              `start them with \`rollcall run --relay\`, or run \`rollcall secure ${service} --remove\``,
+          );
+        }
       });
     });
 }

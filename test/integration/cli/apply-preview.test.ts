@@ -287,6 +287,18 @@ it.each(['open', 'report', 'enforce'])(
   },
 );
 
+it('judges a TLS policy by a rule that its files lack, and warns of it in `rollcall secure`', async () => {
+  await run('register db --id a --ttl 1h --endpoint m=tcp://127.0.0.1:1 -n apart');
+  await run('callers db --mode open -n apart', 'merge');
+  for (const flags of ['--diff', '']) {
+    const text = 'policies: [{ service: db, secure: { trust: ca } }]';
+    const result = await run(`apply -f - -n apart --output json ${flags}`, 'merge', text);
+    expect(outcomesOf(listedBy(result))).toEqual({ 'secure apart/db': 'blocked' });
+  }
+  const { exitCode, stderr } = await run('secure db --trust ca -n apart', 'merge');
+  expect([exitCode, stderr]).toEqual([0, expect.stringContaining('which have no relay: a;')]);
+});
+
 it('warns of instances without a relay, if the caller may read their rule', async () => {
   const text = (service: string): string =>
     `instances: [{ service: ${service}, id: a, endpoints: [m=tcp://127.0.0.1:1] }]`;
