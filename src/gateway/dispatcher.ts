@@ -95,6 +95,7 @@ class Round {
     const { endpoints, response, timeoutMs } = this.#dispatch;
     const timer = this.#clock.setTimer(timeoutMs, () => this.#end.abort());
     response.once('close', () => this.#end.abort());
+    if (response.destroyed) this.#end.abort();
     const responses: DispatchResult[] = [];
     const left = endpoints.entries();
     try {

@@ -40,6 +40,7 @@ export class GrpcJson {
     const path = pathIn(call);
     const service = this.#serviceOf(name);
     const body = await readBody(call.request, this.#clock);
+    if (call.response.destroyed) return;
     const end = new AbortController();
     call.response.once('close', () => end.abort());
     const late = new Problem(504, `no response from ${name} within ${timeoutMs} ms`);

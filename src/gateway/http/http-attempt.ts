@@ -191,7 +191,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#isClosed = true;
     const { call, resolve, server } = this.#options;
     const hasEnded = call.response.writableEnded;
-    if (!call.response.writableFinished) this.#abort(new Error('the caller disconnected'));
+    // Not `writableFinished`, which is also true after the reset of an HTTP/2 stream.
+    if (!hasEnded) this.#abort(new Error('the caller disconnected'));
     if (this.#failed === undefined) return;
     this.#end(this.#failed);
     // A broken body is an error by now, and stays one.

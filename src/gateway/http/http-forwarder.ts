@@ -38,7 +38,8 @@ export class HttpForwarder {
     const { budget, resolver } = call.service;
     const attempts = new Attempts(resolver, budget, reachOf(call.request.headers), call.span);
     const mayRetry = (why: string): boolean => attempts.takeRetry(why);
-    for (;;) {
+    // A response that has already closed would never notify its attempt.
+    while (!call.response.destroyed) {
       const server = attempts.next();
       const outcome = await this.#attempt(call, server, mayRetry);
       if (outcome === 'answered') return;

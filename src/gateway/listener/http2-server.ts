@@ -98,5 +98,7 @@ function asHttp1(
   const response = new Http2ServerResponse(stream);
   // Node leaves these out.
   Object.defineProperties(response, { req: { value: request }, destroyed: { get: () => stream.destroyed } });
+  // Node reports the end of a HEAD request only after `response.end()`.
+  if (headers[':method'] === 'HEAD') stream.once('close', () => response.writableEnded || response.emit('close'));
   return [request, response] as unknown as [IncomingMessage, ServerResponse];
 }

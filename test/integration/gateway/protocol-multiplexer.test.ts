@@ -1,13 +1,13 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
-import { type ClientHttp2Session, connect as speakHttp2, type IncomingHttpHeaders } from 'node:http2';
+import { type ClientHttp2Session, constants, connect as speakHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectSecurely, type TLSSocket } from 'node:tls';
 import { describe, expect, it } from 'vitest';
-import { hello } from '../../kit/fuzz/raw-frames.ts';
+import { headerList, hello, rawFrame } from '../../kit/fuzz/raw-frames.ts';
 import { clientUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/server/tls/certificate-authority.ts';
 import { openCertificate } from '../../../src/gateway/listener/certificate-files.ts';
@@ -17,6 +17,7 @@ import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { serveHttp } from '../../kit/fixtures/servers.ts';
+import { until } from '../../kit/fixtures/waiting.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
 const echo: RequestListener = (request, response) => {
@@ -147,5 +148,53 @@ describe('the gateway port', () => {
     await once(socketTo(gateway).resume(), 'close');
     first.write('GET /greeter/ HTTP/1.1\r\nHost: a\r\n\r\n');
     expect(String((await once(first, 'data'))[0])).toMatch(/^HTTP\/1.1 200 /);
+  });
+});
+
+describe('the request to an instance ends when its HTTP/2 caller leaves', () => {
+  const { NGHTTP2_CANCEL, NGHTTP2_NO_ERROR } = constants;
+
+  /** The instance never ends a response, and the gateway's clock stands still, so no timeout ends a request. */
+  async function quietInstance() {
+    const requests = { begun: 0, open: 0 };
+    const port = await serveHttp((request, response) => {
+      if (request.url === '/done') return void response.end();
+      requests.begun++;
+      requests.open++;
+      response.once('close', () => requests.open--);
+      if (request.url === '/events') response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':\n\n');
+    });
+    const gateway = await TestGateway.start({ ports: [port], callClock: new ManualClock() });
+    const session = speakHttp2(`http://127.0.0.1:${gateway.port}`);
+    cleanUp(() => session.destroy());
+    return { gateway, requests, session };
+  }
+
+  describe.each([
+    ['GET', '/events'],
+    ['GET', '/poll'],
+    ['HEAD', '/poll'],
+    ['POST', '/poll'],
+  ])('%s %s', (method, path) => {
+    it.each([NGHTTP2_CANCEL, NGHTTP2_NO_ERROR, 'disconnect'] as const)('by %s', async (how) => {
+      const { requests, session } = await quietInstance();
+      const call = session.request({ ':method': method, ':path': `/greeter${path}` }).on('error', () => undefined);
+      if (method === 'POST') call.write('a part');
+      await (path === '/events' ? once(call, 'data') : until(() => requests.begun === 1));
+      if (how === 'disconnect') session.destroy();
+      else call.close(how);
+      await expect.poll(() => requests.open).toBe(0);
+    });
+  });
+
+  it('by a reset that arrives together with the request', async () => {
+    const { gateway, requests, session } = await quietInstance();
+    await callOverHttp2(session, { ':path': '/greeter/done' });
+    const fields = { ':method': 'GET', ':scheme': 'http', ':authority': 'a', ':path': '/greeter/events' };
+    const wholeRequest = rawFrame(1, 0x5, 1, headerList(Object.entries(fields)));
+    const reset = rawFrame(3, 0, 1, Uint8Array.of(0, 0, 0, NGHTTP2_CANCEL));
+    socketTo(gateway).write(Buffer.concat([hello, wholeRequest, reset]));
+    await until(() => gateway.reports.length === 2);
+    await expect.poll(() => requests.open).toBe(0);
   });
 });
