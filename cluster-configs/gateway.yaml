@@ -37,9 +37,9 @@ trustedProxies: []
 # Origins whose pages may call from a browser, such as https://shop.example.com. Default: []
 allowedOrigins: []
 
-# Whether other websites may call without a token, through a visitor's browser. `reject` admits only pages from localhost
-# and allowedOrigins. `auto` rejects if the gateway serves "*" and listens on loopback. Default: auto
-otherSites: auto
+# Whether other websites may call without a token, through a visitor's browser. `reject` admits only pages from localhost,
+# allowedOrigins and the gateway's own HTTPS site; `auto` means the same. No page may use /register. Default: reject
+otherSites: reject
 
 # How the gateway reaches the registry. Files are relative to this one.
 registry:

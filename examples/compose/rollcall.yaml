@@ -23,7 +23,7 @@ services:
 
   gateway:
     <<: *rollcall
-    command: gateway --listen 0.0.0.0:7404 --anonymous --all-services --reject-other-sites
+    command: gateway --listen 0.0.0.0:7404 --anonymous --all-services
     ports: ["127.0.0.1:7404:7404"]
 
 volumes: { rollcall: {} }

@@ -75,7 +75,7 @@ export const gatewaySchema = z.strictObject({
     .prefault({}),
   trustedProxies: z.array(network(), 'write a list of addresses or networks, such as ["10.0.0.0/8"]').default([]),
   allowedOrigins: z.array(origin, 'write a list of origins, such as ["https://shop.example.com"]').default([]),
-  otherSites: choice(['auto', 'reject', 'accept'] as const).default('auto'),
+  otherSites: choice(['reject', 'accept', 'auto'] as const).default('reject'),
   callers: z.record(z.string(), z.strictObject({ tokenFile: file(), callsPerSecond: rate() })).default({}),
   remotes: z.record(z.string(), z.strictObject({ tokenFile: file(), ca: file().default('') })).default({}),
   tracing: tracingSchema,

@@ -16,7 +16,6 @@ import { openCallers } from './caller-tokens.ts';
 import { type CertificateFiles, openCertificate } from './listener/certificate-files.ts';
 import type { IdentityKeeper } from '../identity-keeper/identity-keeper.ts';
 import { anyService, type GatewayConfig } from './config.ts';
-import { rejectsOtherSites } from './listener/other-sites.ts';
 import { multiplexProtocols } from './listener/protocol-multiplexer.ts';
 import type { CallReport } from './telemetry/call-record.ts';
 import { GatewayServer, type ServedService } from './listener/gateway-server.ts';
@@ -115,7 +114,7 @@ export class Gateway {
       isSecure: config.tls.certificate !== '',
       trustedProxies: config.trustedProxies,
       allowedOrigins: config.allowedOrigins,
-      rejectsOtherSites: rejectsOtherSites(config),
+      acceptsOtherSites: config.otherSites === 'accept',
       clock,
       random,
       spans: await this.#openSpans(metrics),

@@ -24,7 +24,6 @@ interface GatewayFlags {
   readonly metrics?: string;
   readonly anonymous?: true;
   readonly allServices?: true;
-  readonly rejectOtherSites?: true;
 }
 
 export function addGatewayCommand(program: Command, io: CliIo): void {
@@ -41,9 +40,7 @@ export function addGatewayCommand(program: Command, io: CliIo): void {
     .addOption(withoutFile('--all-services', 'serve every service of the namespace'))
     .addOption(withoutFile('--anonymous', 'accept callers without a token; they cannot register instances'))
     .addOption(withoutFile('--listen <host:port>', 'where callers reach the gateway (default: 127.0.0.1:7404)'))
-    .addOption(
-      withoutFile('--reject-other-sites', 'of web pages, only those from localhost may call; the default on loopback'),
-    )
+    .addOption(withoutFile('--reject-other-sites', 'the default').hideHelp())
     .addOption(withoutFile('--metrics <host:port>', 'serve /metrics and /healthz here'))
     .addHelpText('after', examples)
     .action((flags: GatewayFlags, command: Command) =>
@@ -96,9 +93,8 @@ async function configOf(flags: GatewayFlags, context: CliContext): Promise<Gatew
   }
   const { anyService, gatewayConfigOf } = await import('../../gateway/config.ts');
   const { io, namespace, preferredServers, servers, tls, tokenFile = '' } = context;
-  const otherSites = flags.rejectOtherSites && 'reject';
   // JSON is YAML: this goes through the same checks as a file.
-  const text = JSON.stringify({ listen, metrics, anonymous, otherSites, services: { [anyService]: { namespace } } });
+  const text = JSON.stringify({ listen, metrics, anonymous, services: { [anyService]: { namespace } } });
   try {
     const config = gatewayConfigOf(text, 'rollcall gateway', io.workingDirectory, io.environment);
     const { ca = '', certificate = '', key = '' } = tls ?? {};

@@ -75,8 +75,8 @@ export interface GatewayServerOptions extends CallRecordOptions {
   readonly trustedProxies: readonly Network[];
   /** The origins allowed by CORS. */
   readonly allowedOrigins: readonly string[];
-  /** Whether pages of other sites need a token. */
-  readonly rejectsOtherSites?: boolean;
+  /** Whether pages of other sites may call without a token. */
+  readonly acceptsOtherSites?: boolean;
   /** Called for unexpected errors. */
   readonly onFault: (error: unknown) => void;
 }
@@ -221,13 +221,13 @@ export class GatewayServer {
 
   /** @throws Problem */
   callerOf({ headers }: { readonly headers: IncomingHttpHeaders }): Caller {
-    const { allowedOrigins, callers, pseudonym, rejectsOtherSites } = this.#options;
+    const { acceptsOtherSites, allowedOrigins, callers, pseudonym } = this.#options;
     if (isLoop(headers, pseudonym)) throw new Problem(508, 'the call has come through this gateway before');
     const token = headers[tokenHeader];
-    if (rejectsOtherSites && token === undefined && isFromOtherSite(headers, allowedOrigins))
+    if (!acceptsOtherSites && token === undefined && isFromOtherSite(headers, allowedOrigins))
       throw new Problem(
         403,
-        'other sites may not call; use localhost, add the page to `allowedOrigins`, or drop --reject-other-sites',
+        "pages of other sites may not call; use localhost, or add the page's origin to `allowedOrigins` in the gateway's configuration",
       );
     const caller = callers.callerWith(typeof token === 'string' ? token : undefined);
     caller.gate.pass(`caller ${caller.name}`);

@@ -12,7 +12,7 @@ import { type PlainResponse, type PlainCall, type PlainForward, isGrpcOnly } fro
 import type { GrpcJson } from '../grpc/grpc-json.ts';
 import { overHttp } from '../http/instance-response.ts';
 import { Problem } from '../problem.ts';
-import { Registration } from './registration-routes.ts';
+import { gatewayKey, Registration } from './registration-routes.ts';
 import type { ServedServices } from '../served-services.ts';
 import { conditionNames, Selection } from '../selection.ts';
 
@@ -96,7 +96,7 @@ export class PlainRoutes {
     }
     const json = listed.toSorted(byId).map((endpoint) => {
       const { address, cluster, id, instance, port, protocol, version, zone } = endpoint;
-      const { metadata = {}, tags = [] } = instance ?? {};
+      const { metadata: { [gatewayKey]: _mark, ...metadata } = {}, tags = [] } = instance ?? {};
       const unregistered = cluster === undefined ? 'its registration is unknown' : '';
       const reason = instance ? whyNotCallable(instance) : unregistered;
       return {

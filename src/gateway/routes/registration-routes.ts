@@ -6,10 +6,12 @@ import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
 import { notAnAddress, targetProblem } from '../../daemon/net/targets.ts';
 import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
 import { FormFields, parametersOf, shown } from './form-fields.ts';
 import type { PlainResponse, PlainCall } from '../listener/gateway-server.ts';
+import { isFromPage } from '../listener/other-sites.ts';
 import { isProxied } from '../listener/proxies.ts';
 import { Problem } from '../problem.ts';
 import { bodyText, readBody } from '../http/request-body.ts';
@@ -21,6 +23,12 @@ const ttlDefault = '30s';
 /** How long the gateway may take to notice its own change. */
 const noticeMsMax = 1_000;
 const noticeStepMs = 5;
+
+/** The metadata key that marks an instance as registered through a gateway. */
+export const gatewayKey = 'rollcall-gateway';
+/** How often a registration is tried while other requests change the same instance. */
+const attemptsMax = 3;
+const raceReasons: ReadonlySet<string> = new Set(['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE']);
 
 interface Change extends PlainResponse {
   /** Undefined: nothing has changed. */
@@ -53,6 +61,8 @@ export class Registration {
       const next = 'POST to /register to register an instance, DELETE to remove it';
       throw new Problem(405, next, { allow: 'POST, DELETE' });
     }
+    if (isFromPage(call.request.headers))
+      throw new Problem(403, 'a web page may not use /register; send the request from a program, such as curl');
     const given = [...call.query, ...entriesOf(await readBody(call.request, this.#clock))];
     const fields = new FormFields(given, method === 'POST' ? names : keyNames);
     const service = fields.required('name', 'name the service');
@@ -68,14 +78,23 @@ export class Registration {
     const instance = instanceOf(service, this.#namespaceOf(service), fields, request);
     const ttlMs = ttlOf(fields.one('ttl') ?? ttlDefault);
     const { id, namespace } = instance;
-    const { header, instances } = await this.#client.discover({ namespace, service, filter: { ids: [id] } });
-    const [known] = instances;
-    const isKept =
-      known !== undefined && isSame(known, instance) && (await this.#renew(known.leaseId, header.clusterId, ttlMs));
     const json = { name: service, id, ttlSeconds: ttlMs / 1_000 };
-    if (isKept) return { status: 200, json, revision: undefined };
-    const registered = await this.#client.register({ instance, lifetime: { ttlMs } });
-    return { status: 201, json, revision: registered.header.revision };
+    for (let attempt = 1; ; attempt++) {
+      const { header, instances } = await this.#client.discover({ namespace, service, filter: { ids: [id] } });
+      const [known] = instances;
+      // A renewal changes nothing, so it needs no mark: gateways of 0.3.0 set none.
+      const isKept =
+        known !== undefined && isSame(known, instance) && (await this.#renew(known.leaseId, header.clusterId, ttlMs));
+      if (isKept) return { status: 200, json, revision: undefined };
+      if (known !== undefined) checkOwn(known);
+      const condition = known === undefined ? { ifAbsent: true } : { ifIncarnation: known.incarnation };
+      try {
+        const registered = await this.#client.register({ instance, lifetime: { ttlMs }, ...condition });
+        return { status: 201, json, revision: registered.header.revision };
+      } catch (error) {
+        if (attempt === attemptsMax || !(error instanceof ClientError && raceReasons.has(error.reason))) throw error;
+      }
+    }
   }
 
   /** False if the instance has no such lease any more, and needs a new one. */
@@ -101,9 +120,20 @@ export class Registration {
     const id = fields.one('id') ?? formatHostPort(hostPortOf(fields, request));
     const namespace = this.#namespaceOf(service);
     const reason = 'removed through a gateway';
-    const { existed, header } = await this.#client.deregister({ namespace, service, id, reason });
+    const [known] = (await this.#client.discover({ namespace, service, filter: { ids: [id] } })).instances;
+    if (known === undefined) return { status: 200, json: { name: service, id, existed: false }, revision: undefined };
+    checkOwn(known);
+    const { incarnation } = known;
+    const { existed, header } = await this.#client.deregister({ namespace, service, id, incarnation, reason });
     return { status: 200, json: { name: service, id, existed }, revision: existed ? header.revision : undefined };
   }
+}
+
+/** @throws Problem 409 unless a gateway has registered the instance. A copy has the metadata of its original. */
+function checkOwn({ id, leaseId, metadata, service }: Instance): void {
+  if (leaseId !== 0 && Object.hasOwn(metadata, gatewayKey) && originOf(metadata) === undefined) return;
+  const next = `choose another id, or remove it with \`rollcall deregister ${service} --id ${id}\``;
+  throw new Problem(409, `instance ${id} of ${service} was not registered through a gateway; ${next}`);
 }
 
 /** Parses a form or JSON object. Ignores the content type, because curl labels JSON as a form too. */
@@ -146,14 +176,15 @@ function instanceOf(service: string, namespace: string, fields: FormFields, requ
     version: fields.one('version') ?? '',
     weight: Number(weight),
     tags: fields.all('tag'),
-    metadata: Object.fromEntries(fields.metadata()),
+    metadata: { ...Object.fromEntries(fields.metadata()), [gatewayKey]: 'true' },
     zone: fields.one('zone') ?? '',
   } satisfies InstanceInput;
 }
 
 /** Compares the registered fields only, ignoring drains and check results. */
 function isSame(known: Instance, wanted: ReturnType<typeof instanceOf>): boolean {
-  return Object.entries(wanted).every(([name, value]) => isDeepStrictEqual(known[name as keyof Instance], value));
+  const marked = { ...known, metadata: { ...known.metadata, [gatewayKey]: 'true' } };
+  return Object.entries(wanted).every(([name, value]) => isDeepStrictEqual(marked[name as keyof Instance], value));
 }
 
 function ttlOf(text: string): number {

@@ -26,6 +26,8 @@ async function get(url: string, init: RequestInit = {}): Promise<string> {
   return `${response.status} ${await response.text()}`;
 }
 
+const link = { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document' };
+
 describe('a gateway for all services', () => {
   it('serves a service from its registration on, over HTTP and gRPC', async () => {
     const { port: gatewayPort, url } = await startGateway(server, all);
@@ -47,9 +49,17 @@ describe('a gateway for all services', () => {
     [{ host: 'web.test' }, 200],
     [{ host: 'gateway:7404', 'accept-language': 'en' }, 200],
     [{ origin: 'https://other.test' }, 200, { otherSites: 'accept' }],
-    [{ origin: 'https://other.test' }, 200, { services: { page: {} } }],
-    [{ origin: 'https://other.test' }, 403, { services: { page: {} }, otherSites: 'reject' }],
-  ])('on loopback, responds to %o with %d: %o', async (headers, status, settings = {}) => {
+    [{ origin: 'https://other.test' }, 403, { services: { page: {} } }],
+    [{ origin: 'https://other.test' }, 403, { otherSites: 'auto' }],
+    [{ host: 'shop.test', origin: 'https://shop.test' }, 200],
+    [{ 'x-forwarded-host': 'shop.test', origin: 'https://shop.test' }, 200],
+    [{ origin: 'https://shop.test', 'sec-fetch-site': 'same-origin' }, 200],
+    [{ host: 'shop.test', origin: 'http://shop.test' }, 403],
+    [{ host: 'shop.test', 'x-forwarded-host': 'localhost', 'accept-language': 'en' }, 403],
+    [{ host: 'shop.test', 'accept-language': 'en' }, 200, { allowedOrigins: ['http://shop.test'] }],
+    [{ ...link, host: 'shop.test' }, 200],
+    [link, 403],
+  ])('responds to %o with %d: %o', async (headers, status, settings = {}) => {
     await register('page');
     const { url } = await startGateway(server, { ...all, ...settings });
     const response = await new Promise<IncomingMessage>((resolve) => httpGet(`${url}/page/`, { headers }, resolve));

@@ -8,7 +8,7 @@ import { newClient } from '../../kit/support/client/new-client.ts';
 import { startGateway } from '../../kit/support/gateway/whole-gateway.ts';
 import { ShopService } from './shop-service.ts';
 
-const services = 'web kept asked invoked sent merged long leaving silent shop slow lenient down'.split(' ');
+const services = 'web kept foreign asked invoked sent merged long leaving silent shop slow lenient down'.split(' ');
 
 const registry = await startRegistry();
 cleanUp(() => registry.stop());
@@ -133,6 +133,50 @@ it('DELETE /register removes an instance at once', async () => {
   expect(await remove()).toEqual({ status: 200, json: { name: 'leaving', id: '127.0.0.1:8080', existed: true } });
   expect((await ask('/query?name=leaving')).json).toEqual([]);
   expect((await remove()).json).toMatchObject({ existed: false });
+});
+
+describe('/register', () => {
+  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 8080 }];
+  const stored = async (id: string) => (await client.discover({ service: 'foreign', filter: { ids: [id] } })).instances;
+
+  it.each([{ origin: 'https://other.test' }, { origin: 'http://localhost:3000' }, { 'sec-fetch-site': 'cross-site' }])(
+    'rejects a page that sends %o, even if it may call services',
+    async (headers) => {
+      const settings = { otherSites: 'accept', allowedOrigins: ['https://other.test'], services: { foreign: {} } };
+      const open = await startGateway(registry.address, { metrics: '', anonymous: true, ...settings });
+      for (const method of ['POST', 'DELETE']) {
+        const response = await fetch(`${open.url}/register?name=foreign&id=page&address=80`, { method, headers });
+        expect(`${response.status} ${await response.text()}`).toMatch(/^403 .*a web page may not use/s);
+      }
+      expect(await stored('page')).toEqual([]);
+    },
+  );
+
+  it.each([
+    ['persistent', { persistent: true }, {}],
+    ['leased', { ttlMs: 3_600_000 }, {}],
+    ['copied', { ttlMs: 3_600_000 }, { 'rollcall-gateway': 'true', 'rollcall-sync': 'east' }],
+  ] as const)('neither changes nor removes a %s instance of somebody else', async (id, lifetime, metadata) => {
+    await client.register({ instance: { service: 'foreign', id, endpoints, metadata }, lifetime });
+    const before = await stored(id);
+    const rejection = new RegExp(`^409 instance ${id} of foreign was not registered through a gateway; choose`);
+    for (const address of ['8080', '9090'])
+      expect(await detail(register({ name: 'foreign', id, address }))).toMatch(rejection);
+    expect(await detail(ask(`/register?name=foreign&id=${id}`, { method: 'DELETE' }))).toMatch(rejection);
+    expect(await stored(id)).toEqual(before);
+  });
+
+  it('renews an equal instance that has no mark, without adopting it', async () => {
+    await client.register({ instance: { service: 'foreign', id: 'old', endpoints }, lifetime: { ttlMs: 3_600_000 } });
+    const fields = { name: 'foreign', id: 'old', address: '8080', ttl: '1h' };
+    expect((await register(fields)).status).toBe(200);
+    expect((await register({ ...fields, address: '9090' })).status).toBe(409);
+  });
+
+  it('accepts equal requests that arrive together', async () => {
+    const all = await Promise.all([1, 2, 3].map(() => register({ name: 'foreign', id: 'raced', address: '8080' })));
+    expect(all.map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([200, 200, 201]);
+  });
 });
 
 describe('GET /query', () => {
