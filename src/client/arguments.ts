@@ -314,6 +314,7 @@ export const checkArguments = {
     caller: text,
     filter,
     policy: oneOf(...policies),
+    loadBoundPercent: whole,
     slowStartMs: whole,
     onChange: callback,
     onFailed: callback,

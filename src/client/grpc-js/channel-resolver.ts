@@ -77,12 +77,10 @@ export class ChannelResolver implements experimental.Resolver {
   }
 
   #report({ endpoints, isRouted = false, problem, roles, tls }: ServiceUpdate, chooser?: FollowedService): void {
-    const isChosen = this.#parts.hasChooser || isRouted;
+    const isChosen = this.#parts.hasChooser || isRouted || haveDifferentWeights(endpoints);
     const called = isChosen ? endpoints : calledInTurn(endpoints);
     // With equal weights, the chooser calls the instances in turn too.
-    const hasChooser =
-      isChosen ||
-      (called.length > roundRobinInstancesMax && called.every(({ weight }) => weight === called[0]?.weight));
+    const hasChooser = isChosen || called.length > roundRobinInstancesMax;
     const childPolicy = hasChooser ? [{ [chooserName]: { chooser } }] : roundRobin(called.length);
     const config = serviceConfig(this.#programConfig, {
       problem,
@@ -104,7 +102,12 @@ export class ChannelResolver implements experimental.Resolver {
   }
 }
 
-/** `round_robin` ignores weights. Instances with weight 0 are included only if there are no others. */
+/** `round_robin` ignores weights. */
+function haveDifferentWeights(endpoints: readonly ResolvedEndpoint[]): boolean {
+  return new Set(endpoints.flatMap(({ weight }) => weight || [])).size > 1;
+}
+
+/** Instances with weight 0 are included only if there are no others. */
 function calledInTurn(endpoints: readonly ResolvedEndpoint[]): ResolvedEndpoint[] {
   const usual = endpoints.filter(({ weight }) => weight > 0);
   const called = usual.length > 0 ? usual : endpoints;

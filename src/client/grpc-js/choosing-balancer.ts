@@ -10,14 +10,15 @@ import { reasonOfEnd } from './observed-picker.ts';
 import type { StandbyRole } from './standby.ts';
 
 export const chooserName = 'rollcall_chooser';
-/** How long the first calls wait for a preferred instance, although a standby one has connected. */
+/** How long calls wait for a preferred instance, or for that of their key, although another one has connected. */
 const firstConnectionMsMax = 1_000;
 
 /** Chooses among the instances of a service, for all channels to it. */
 export interface Chooser {
   readonly clock: Clock;
+  keyOf(metadata: Metadata): string | undefined;
   /** @param except Instances without a connection. */
-  choose(except: ReadonlySet<string>, metadata: Metadata): string | undefined;
+  choose(except: ReadonlySet<string>, key: string | undefined): string | undefined;
   started(id: string): void;
   ended(id: string, outcome: Outcome): void;
   /** A connection to the instance has failed. */
@@ -73,6 +74,8 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
   #unused: readonly string[] = [];
   #isStarting = true;
   #startTimer: Timer | undefined;
+  /** The connecting instances for which a call with a key has waited. Undefined: it has waited too long. */
+  readonly #keyTimers = new Map<string, Timer | undefined>();
   /** grpc-js before 1.14 does not report the error. */
   #lastError = 'no connection';
 
@@ -131,6 +134,12 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
   #remove(id: string): void {
     this.#leaves.get(id)?.balancer.destroy();
     this.#leaves.delete(id);
+    this.#endKeyWait(id);
+  }
+
+  #endKeyWait(id: string): void {
+    this.#keyTimers.get(id)?.cancel();
+    this.#keyTimers.delete(id);
   }
 
   /** Reports the current connectivity state and picker to the channel. */
@@ -140,16 +149,20 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     const { QueuePicker, UnavailablePicker } = this.#grpc.experimental;
     const ready = new Map<string, experimental.Picker>();
     const others = new Set(this.#unused);
+    const unreachable = new Set(this.#unused);
     let isConnecting = false;
     for (const [id, { balancer }] of this.#leaves) {
       const state = balancer.getConnectivityState();
       if (state === READY) ready.set(id, balancer.getPicker());
       else others.add(id);
       if (state === TRANSIENT_FAILURE) this.#chooser?.unreachable(id);
-      isConnecting ||= state === CONNECTING || state === IDLE;
+      if (state === CONNECTING || state === IDLE) isConnecting = true;
+      else this.#endKeyWait(id);
+      const isOverdue = this.#keyTimers.has(id) && this.#keyTimers.get(id) === undefined;
+      if (state === TRANSIENT_FAILURE || isOverdue) unreachable.add(id);
     }
     if (ready.size > 0 && !this.#awaitsPreferred()) {
-      this.#helper.updateState(READY, { pick: (args) => this.#pick(ready, others, args) }, null);
+      this.#helper.updateState(READY, { pick: (args) => this.#pick(ready, others, unreachable, args) }, null);
     } else if (isConnecting) {
       this.#helper.updateState(CONNECTING, new QueuePicker(this), null);
     } else {
@@ -175,13 +188,26 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     return this.#isStarting;
   }
 
+  /** Queues a call until its key's instance has connected, so that the key does not move. */
+  #awaitInstance(id: string, { clock }: Chooser, args: experimental.PickArgs): experimental.PickResult {
+    const giveUp = (): void => {
+      this.#keyTimers.set(id, undefined);
+      this.#report();
+    };
+    if (!this.#keyTimers.has(id)) this.#keyTimers.set(id, clock.setTimer(firstConnectionMsMax, giveUp));
+    return new this.#grpc.experimental.QueuePicker(this).pick(args);
+  }
+
   #pick(
     ready: ReadonlyMap<string, experimental.Picker>,
     others: ReadonlySet<string>,
+    unreachable: ReadonlySet<string>,
     args: experimental.PickArgs,
   ): experimental.PickResult {
     const chooser = must(this.#chooser, 'chooser');
-    const chosen = chooser.choose(others, args.metadata) ?? '';
+    const key = chooser.keyOf(args.metadata);
+    const chosen = chooser.choose(key === undefined ? others : unreachable, key) ?? '';
+    if (key !== undefined && others.has(chosen)) return this.#awaitInstance(chosen, chooser, args);
     // The chooser may already know an instance that has not reached this channel yet.
     const [id, picker] = ready.has(chosen) ? [chosen, ready.get(chosen)] : must([...ready][0], 'instance');
     const result = must(picker, 'picker').pick(args);

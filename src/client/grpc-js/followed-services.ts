@@ -124,8 +124,11 @@ export class FollowedService implements Chooser, ObservedService {
     this.resolver.close();
   }
 
-  choose(except: ReadonlySet<string>, metadata: Metadata): string | undefined {
-    const key = this.#keyFrom === undefined ? undefined : metadata.get(this.#keyFrom)[0]?.toString();
+  keyOf(metadata: Metadata): string | undefined {
+    return this.#keyFrom === undefined ? undefined : metadata.get(this.#keyFrom)[0]?.toString();
+  }
+
+  choose(except: ReadonlySet<string>, key: string | undefined): string | undefined {
     return this.resolver.choose({ except, key })?.id;
   }
 

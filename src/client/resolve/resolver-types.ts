@@ -42,6 +42,11 @@ export interface ResolverOptions
   /** Default: `weighted-round-robin` that passes over a slow instance; see the client's `passOverSlow`. */
   readonly policy?: Policy | undefined;
   /**
+   * A call with a key goes to the next instance if its own has this percentage of its share of the open calls, such as
+   * 125; at least 100. Overlapping calls with one key then reach several instances. Default: no bound.
+   */
+  readonly loadBoundPercent?: number | undefined;
+  /**
    * How long the share of a new instance grows, ms; default 10,000. 0: it gets its full share at once. A warm-up of the
    * service replaces this, except for an instance that returns after failed calls.
    */
@@ -56,7 +61,7 @@ export type PickOptions = Wish;
 
 /** The options of Node's `fetch`, plus some for the choice and the names of the instance. */
 export interface FetchOptions extends RequestInit {
-  /** With the policy `consistent-hash`: equal keys go to the same instance. */
+  /** Equal keys go to the same instance while it is callable. */
   readonly key?: string | undefined;
   /** The `Host` header, for virtual hosts. Default: the instance's address and port. */
   readonly hostHeader?: string | undefined;

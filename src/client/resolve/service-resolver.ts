@@ -81,20 +81,21 @@ export class ServiceResolver {
   constructor(service: string, options: ResolverOptions, parts: ResolverParts) {
     checkArguments.name('service', service);
     checkArguments.resolver('', options);
-    const { filter, limit, signal, slowStartMs = 10_000, zone = '' } = options;
+    const { filter, limit, loadBoundPercent, signal, slowStartMs = 10_000, zone = '' } = options;
     const policy = options.policy ?? options.defaultPolicy ?? 'weighted-round-robin';
     checkService('service', service);
     checkNamespace('namespace', options.namespace ?? '');
     if (filter !== undefined) checkFilter(filter);
     checkWithin('slowStartMs', slowStartMs, 0, clientLimits.slowStartMsMax);
     if (limit !== undefined) checkWithin('limit', limit, 1, Number.MAX_SAFE_INTEGER);
+    if (loadBoundPercent !== undefined) checkWithin('loadBoundPercent', loadBoundPercent, 100, Number.MAX_SAFE_INTEGER);
     this.service = service;
     this.#options = options;
     this.#parts = parts;
     const { clock, defaults, random } = parts;
     const roll = (): number => random.below('pick', rollRange) / rollRange;
     const passOverSlow = options.policy === undefined && defaults.passOverSlow;
-    this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs, passOverSlow }, roll);
+    this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs, passOverSlow, loadBoundPercent }, roll);
     this.#kept = new KeptTargets(clock, filter, () => this.#update());
     this.#feed = new RoutingFeed(service, options, parts, {
       onAnswer: (answer) => this.#take(answer),
@@ -225,6 +226,7 @@ export class ServiceResolver {
    * @internal
    */
   choose(options: PickOptions, nowMs: number = this.#parts.clock.monotonicMs()): ResolvedEndpoint | undefined {
+    if (this.#meter !== undefined && options.key !== undefined) this.#meter.byKey = true;
     const except = this.#kept.exceptions(options.except);
     const picked = this.#balancer.pick(nowMs, except === options.except ? options : { ...options, except });
     return picked && endpointOf(picked);
@@ -416,7 +418,6 @@ export class ServiceResolver {
   #take(answer: RoutingAnswer): void {
     const { cluster, namespace } = this.#options;
     if (!cluster) this.#meter ??= this.#parts.reporter?.meterOf({ namespace, service: this.service });
-    if (this.#meter !== undefined && this.#options.policy === 'consistent-hash') this.#meter.byKey = true;
     const hasNewRule = !isDeepStrictEqual(answer.rule, this.#answer?.rule);
     this.#answer = answer;
     this.security.obey(answer.rule);

@@ -1,6 +1,6 @@
 import { priorities } from '../routing/routing.ts';
 import { CallCost } from './call-cost.ts';
-import { type HashRing, hashRing, loadBound, nodesFor } from './hash-ring.ts';
+import { callsMax, type HashRing, hashRing, nodesFor } from './hash-ring.ts';
 import { capacityFactors, capacityOf } from './load-report.ts';
 import { isConnectionReason, type Outcome } from './outcome.ts';
 import { Peers } from './peers.ts';
@@ -18,7 +18,7 @@ export const policies = [
   'random',
   /** Picks two at random and uses the one with fewer calls in flight. */
   'least-loaded',
-  /** Equal keys go to the same instance, unless that has too many calls. */
+  /** Like a random key for each call without one. */
   'consistent-hash',
 ] as const;
 
@@ -30,6 +30,8 @@ export interface BalancerOptions {
   readonly slowStartMs: number;
   /** Gives most calls of a slow instance to its peers. Default false. */
   readonly passOverSlow?: boolean;
+  /** As in ResolverOptions. */
+  readonly loadBoundPercent?: number | undefined;
 }
 
 export interface Target {
@@ -39,7 +41,7 @@ export interface Target {
   readonly priority: number;
   /** Relative to the other targets of its priority. */
   readonly share: number;
-  /** For `consistent-hash`, whose ring must be the same for callers in all zones. */
+  /** For keys, whose ring must be the same for callers in all zones. */
   readonly weight: number;
   readonly zone: string;
   /** Changes when the instance restarts. */
@@ -52,7 +54,7 @@ export type { Outcome };
 export type Stopwatch = (nowMs: number, isError: boolean) => void;
 
 export interface Wish {
-  /** For `consistent-hash`; without it, any instance. */
+  /** Equal keys get the same instance while it is callable, under every policy. */
   readonly key?: string | undefined;
   /** Ids of instances that this call has tried. */
   readonly except?: ReadonlySet<string> | undefined;
@@ -177,8 +179,8 @@ export class Balancer<T extends Target> {
     if (this.#order.length === 0) return undefined;
     if (nowMs >= this.#sharesUntilMs) this.#share(nowMs);
     const isLeft = (server: Server<T>): boolean => except?.has(server.target.id) !== true;
-    const { policy } = this.#options;
-    const picked = policy === 'consistent-hash' ? this.#ofKey(key ?? `${this.#roll()}`, isLeft) : this.#draw();
+    const isHashed = key !== undefined || this.#options.policy === 'consistent-hash';
+    const picked = isHashed ? this.#ofKey(key ?? `${this.#roll()}`, isLeft) : this.#draw();
     if (picked !== undefined && isLeft(picked)) {
       const peers = key === undefined ? this.#peers.get(sideOf(picked.target, this.#options.zone)) : undefined;
       const faster = peers?.insteadOf(picked, nowMs, this.#roll);
@@ -300,8 +302,9 @@ export class Balancer<T extends Target> {
 
   #ofKey(key: string, isLeft: (server: Server<T>) => boolean): Server<T> | undefined {
     this.#ring ??= hashRing(this.#order);
+    const factor = (this.#options.loadBoundPercent ?? Infinity) / 100;
     for (const { node, share } of nodesFor(this.#ring, key)) {
-      if (node.isOpen && node.calls < loadBound(this.#calls, share) && isLeft(node)) return node;
+      if (node.isOpen && node.calls < callsMax(this.#calls, share, factor) && isLeft(node)) return node;
     }
     return undefined;
   }

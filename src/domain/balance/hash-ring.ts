@@ -63,7 +63,7 @@ export function* nodesFor<Node>({ nodes, points }: HashRing<Node>, key: string):
   }
 }
 
-/** A node's limit on concurrent calls: 1.25 times its share of all calls. */
-export function loadBound(allCalls: number, share: number): number {
-  return Math.ceil(1.25 * (allCalls + 1) * share);
+/** A node's limit on concurrent calls: `factor` times its share of all calls. */
+export function callsMax(allCalls: number, share: number, factor: number): number {
+  return Math.ceil(factor * (allCalls + 1) * share);
 }

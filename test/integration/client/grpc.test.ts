@@ -249,20 +249,29 @@ describe('server load reporting', () => {
   });
 });
 
+it('follows weights that differ, without an option', async () => {
+  const registry = await registered({}, inTurn);
+  await greeter(registry, 'light');
+  const { id, port } = await Greeter.start('heavy', {});
+  registry.put({ service: 'greeter', id, weight: 300, endpoints: [{ protocol: 'grpc', address: '127.0.0.1', port }] });
+  const client = greeterClient();
+  await expect.poll(() => responses(client, 20)).toSatisfy((all) => Object.keys(all).length === 2);
+  expect(((await responses(client, 200))['heavy'] ?? 0) / 200).toBeCloseTo(0.75, 1);
+});
+
 it('sends calls with the same keyFrom metadata to the same instance', async () => {
   const registry = await registered({ keyFrom: 'user-id' });
   for (const id of ['a', 'b', 'c']) await greeter(registry, id);
   const client = greeterClient();
-  const load = new Load(client);
-  await load.movedTo('a', 'b', 'c');
-  await load.stop();
   const ids = new Map<string, Set<string>>();
-  for (let i = 0; i < 60; i++) {
+  const call = async (_: unknown, i: number): Promise<void> => {
     const metadata = new grpc.Metadata();
     metadata.set('user-id', `${i % 20}`);
     const id = await client.hello(metadata);
     ids.set(`${i % 20}`, (ids.get(`${i % 20}`) ?? new Set()).add(id));
-  }
+  };
+  // The first round begins before any connection is open.
+  for (let round = 0; round < 2; round++) await Promise.all(Array.from({ length: 40 }, call));
   expect([...ids.values()].every(({ size }) => size === 1)).toBe(true);
   expect(new Set([...ids.values()].flatMap((each) => [...each])).size).toBe(3);
 });

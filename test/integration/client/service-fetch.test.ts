@@ -261,3 +261,15 @@ describe('an HTTPS request to a service', () => {
     expect([await post('pay', 'pay.test'), failed.length]).toEqual(['pay.test', 2]);
   });
 });
+
+it('client.fetch sends overlapping calls with one key to one instance', async () => {
+  const client = (await startCluster()).client();
+  for (const id of ['a', 'b', 'c']) {
+    const endpoints = [
+      { name: 'main', protocol: 'http', address: '127.0.0.1', port: await serve((_, to) => to.end(id)) },
+    ];
+    await client.register({ instance: { service: 'chat', id, endpoints }, lifetime: { persistent: true } });
+  }
+  const call = async () => (await client.fetch('chat', '/', { key: 'user-42' })).text();
+  expect(new Set(await Promise.all(Array.from({ length: 12 }, call))).size).toBe(1);
+});

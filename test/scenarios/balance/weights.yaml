@@ -2,7 +2,7 @@ description: Instances with the weights 1 and 10 get calls in that proportion, a
 alone: true
 callers: [library, gateway, envoy, xds-node, dns, nginx, consul]
 limits:
-  weights: [typescript-grpc, dnsmasq, consul]
+  weights: [dnsmasq, consul]
 steps:
   - backends: { light1..2: { weight: 1 }, heavy1..2: { weight: 10 } }
   - callers: { start: all }

@@ -154,8 +154,23 @@ describe('reported load', () => {
 });
 
 describe('consistent hashing', () => {
-  it('passes calls on when an instance has a quarter more than its share', () => {
-    const from = balancer({ policy: 'consistent-hash' });
+  it.each(policies)('keeps overlapping calls with one key on one instance under %s, until it fails', (policy) => {
+    const from = balancer({ policy, passOverSlow: true });
+    from.update(named('a', 'b', 'c'), 0);
+    const open = (nowMs: number): string => {
+      const { id = '' } = from.pick(nowMs, { key: 'u' }) ?? {};
+      from.started(id);
+      return id;
+    };
+    const own = open(0);
+    expect(new Set(Array.from({ length: 100 }, () => open(0)))).toEqual(new Set([own]));
+    fail(from, own, 0);
+    expect(open(0)).not.toBe(own);
+    expect(open(balancerBounds.avoidMsMin)).toBe(own);
+  });
+
+  it('with a load bound, passes calls on when an instance has a quarter more than its share', () => {
+    const from = balancer({ policy: 'consistent-hash', loadBoundPercent: 125 });
     from.update(named('a', 'b', 'c', 'd'), 0);
     const counts = new Map<string, number>();
     for (let i = 0; i < 400; i++) {
