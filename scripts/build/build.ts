@@ -80,6 +80,8 @@ async function bundle(): Promise<readonly Metafile[]> {
       supported: { 'dynamic-import': false },
       // classic-level looks for its native library next to its own modules.
       external: ['classic-level', ...installed],
+      // Its default build hides its `require` calls from a bundler.
+      alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
       plugins: [...plugins, asciiOnly],
       define: {
         'import.meta.dirname': '__dirname',

@@ -1,4 +1,5 @@
 import { accessSync, constants, existsSync } from 'node:fs';
+import { withoutJsonComments } from '../config/json-text.ts';
 import { expiryWarning } from '../../domain/security/certificate-age.ts';
 import { StorageError } from '../../domain/errors.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
@@ -51,7 +52,7 @@ async function kindOf(text: string, file: string): Promise<FileKind> {
   const { gatewaySchema } = await import('../../gateway/config.ts');
   const { syncSchema } = await import('../../sync/config.ts');
   const { configSchema } = await import('../../server/config/config-schema.ts');
-  const groups = readYaml(text, file).flatMap(({ value }) => value);
+  const groups = readYaml(withoutJsonComments(text, file), file).flatMap(({ value }) => value);
   const keys = groups.flatMap((group) => (typeof group === 'object' && group !== null ? Object.keys(group) : []));
   const count = (known: readonly string[]): number => keys.filter((key) => known.includes(key)).length;
   const members = count(Object.keys(configSchema.shape));

@@ -10,6 +10,7 @@ import type { CliIo } from '../context.ts';
 import { bytesOf } from '../input-file.ts';
 import { checkUnique, type Declared, readInstances, rejectionsOf } from './apply-file.ts';
 import { applyLimits } from './apply-limits.ts';
+import { withoutJsonComments } from '../config/json-text.ts';
 import { collect, Field, type Place } from './field.ts';
 import { inputFilesOf } from './input-files.ts';
 import { type DeclaredPolicy, readPolicy } from './policy-fields.ts';
@@ -121,7 +122,8 @@ async function finish(
 }
 
 /** Resolves with whether the text has a document. */
-async function readText(text: string, file: string, reading: Reading): Promise<boolean> {
+async function readText(given: string, file: string, reading: Reading): Promise<boolean> {
+  const text = withoutJsonComments(given, file);
   const documents = readYaml(text, file);
   // Instances have numbers and flags. In the other sections, every scalar is the text that was written.
   let asWritten: YamlDocument[] | undefined;

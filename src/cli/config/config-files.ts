@@ -26,16 +26,17 @@ export function addConfigFiles(config: Command, io: CliIo): void {
     .command('import <file>')
     .summary('import keys from a file')
     .description(
-      'Sets the keys that a file declares: YAML, JSON, .env, a list for `docker run --env-file`, or what `consul kv ' +
-        'export` and `etcdctl get --prefix -w json` write; - is standard input. Values are taken as they are ' +
+      'Sets the keys that a file declares: YAML, JSON (also with comments), .env, .properties, a list for ' +
+        '`docker run --env-file`, or what `consul kv export` and `etcdctl get --prefix -w json` write; - is standard input. Values are taken as they are ' +
         'written: 1.10 stays 1.10. Up to 128 changes of 1 MiB are applied atomically. Keys that the file ' +
-        'does not contain are kept. The format spring is YAML as Spring Boot reads it: the document of a profile ' +
-        'goes to a prefix of its own, such as config/orders,dev/, and a list replaces the stored one as a whole.',
+        'does not contain are kept. The format spring is YAML or .properties as Spring Boot reads it: ' +
+        'the document of a profile goes to a prefix of its own, such as config/orders,dev/, and a list replaces the stored one as a whole.',
     )
     .option('--prefix <text>', 'prepend this to each key')
     .addOption(
       new Option('--format <format>', 'file format; default: inferred from the file name').choices([
         ...formats,
+        'properties',
         'spring',
       ]),
     )
@@ -86,12 +87,16 @@ Examples:
     .action(async (flags: ExportFlags, command: Command) => exportKeys(contextOf(command, io), flags));
 }
 
-async function readKeys(file: string, { format, prefix = '' }: ImportFlags, { io }: CliContext): Promise<KeyFile> {
+async function readKeys(
+  file: string,
+  { format, prefix = '', secret }: ImportFlags,
+  { io }: CliContext,
+): Promise<KeyFile> {
   const bytes = await bytesOf(file, io, applyLimits.bytesMax);
   // Loaded only here: no other command needs it.
   const { formatOf, parseKeys } = await import('./key-file.ts');
   try {
-    return parseKeys(textOf(bytes, file), file, format ?? formatOf(file), prefix);
+    return parseKeys(textOf(bytes, file), file, format ?? formatOf(file), prefix, secret);
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
     throw invalidFileError(error, 'correct the file; `rollcall config import --help` has an example');

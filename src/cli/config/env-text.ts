@@ -15,8 +15,16 @@ type Read = { readonly value: string; readonly end: number } | { readonly mistak
 
 /** Whether the first significant line is an assignment, which is unusual in YAML. */
 export function looksLikeEnv(text: string): boolean {
-  const [first = ''] = /^[ \t]*[^#\s].*/m.exec(text) ?? [];
-  return assignment.test(first) && !/:(?:[ \t]|$)/.test(first);
+  const [first = ''] = /^[ \t]*[^#!\s].*/m.exec(text) ?? [];
+  return /^[ \t]*(?:export[ \t]+)?[A-Za-z_][\w.[\]-]*[ \t]*=/.test(first);
+}
+
+const wrapped = 'may continue the base64 of the line before; join both lines, or put a blank line between them';
+
+/** The padded last line of wrapped base64 looks like an assignment, and would put a part of a secret into a name. */
+function continuesBase64(before: string | undefined, line: string): boolean {
+  const [, start] = /^[^=]+=([A-Za-z\d+/]{40,})$/.exec(before ?? '') ?? [];
+  return start !== undefined && /^[A-Za-z\d+/]+==?$/.test(line) && (start.length + line.length) % 4 === 0;
 }
 
 /** @throws FileError with the lines that are wrong, or that programs read differently. */
@@ -24,6 +32,7 @@ export function parseEnv(text: string, file: string): PlacedKey[] {
   const problems: FileProblem[] = [];
   const keys: PlacedKey[] = [];
   let line = 0;
+  let previous = '';
   for (let start = 0; start < text.length;) {
     line++;
     const at = line;
@@ -32,20 +41,28 @@ export function parseEnv(text: string, file: string): PlacedKey[] {
     const [beginning = '', name = ''] = assignment.exec(written) ?? [];
     const problem = (what: string): FileProblem => ({ file, line: at, field: name, text: what });
     let next = end;
+    // The next lines may be the rest of a secret.
+    if (beginning === '' && !comment.test(written)) {
+      throw new FileError([
+        ...problems,
+        problem('is not an assignment; write NAME=value, and several lines in quotes'),
+      ]);
+    }
+    if (continuesBase64(previous, written)) throw new FileError([...problems, { ...problem(wrapped), field: '' }]);
+    previous = written;
     if (beginning !== '') {
       const from = start + beginning.length;
       const isQuoted = /^["']/.test(text.slice(from, from + 1));
       const read = isQuoted ? quotedValue(text, from) : bareValue(text, from, end);
       if ('mistake' in read) {
         problems.push(problem(read.mistake));
-        // The next lines may be the rest of a secret.
         if (isQuoted) break;
       } else {
         keys.push({ key: name, value: Buffer.from(read.value), problem });
         next = read.end;
         line += text.slice(start, next).split('\n').length - 1;
       }
-    } else if (!comment.test(written)) problems.push(problem('is not an assignment; write NAME=value'));
+    }
     start = next + 1;
   }
   if (problems.length > 0) throw new FileError(problems);
@@ -54,12 +71,13 @@ export function parseEnv(text: string, file: string): PlacedKey[] {
 
 /** A file for `docker run --env-file`: quotes are part of a value, and so is `#`. @throws FileError */
 export function parseDocker(text: string, file: string): PlacedKey[] {
-  return text.split(/\r?\n/).flatMap((written, i) => {
+  return text.split(/\r?\n/).flatMap((written, i, lines) => {
     if (comment.test(written)) return [];
     const [, key = '', value] = /^\s*([^=]*)(?:=(.*))?$/.exec(written) ?? [];
     const problem = (what: string): FileProblem => ({ file, line: i + 1, field: key, text: what });
     // Such a line may be the rest of a secret.
     if (value === undefined) throw new FileError([{ ...problem('has no value; write NAME=value'), field: '' }]);
+    if (continuesBase64(lines[i - 1], written)) throw new FileError([{ ...problem(wrapped), field: '' }]);
     return [{ key, value: Buffer.from(value), problem }];
   });
 }

@@ -5,7 +5,9 @@ import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
 import { readYaml } from '../../base/text/yaml-text.ts';
 import { looksLikeEnv, parseDocker, parseEnv } from './env-text.ts';
 import { exportedKeys } from './foreign-keys.ts';
+import { withoutJsonComments } from './json-text.ts';
 import { bytesOf, type FileKey, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
+import { readProperties } from './properties-text.ts';
 import { hasSpringCondition, springKeys } from './spring-keys.ts';
 
 export interface KeyFile {
@@ -16,8 +18,8 @@ export interface KeyFile {
 
 /** `docker`: for `docker run --env-file`, which has no quoting. */
 export type KeyFormat = 'yaml' | 'json' | 'env' | 'docker';
-/** `spring`: YAML with lists, empty values and profiles, as Spring Boot reads it. */
-export type ImportFormat = KeyFormat | 'spring';
+/** `spring`: YAML or `.properties` with lists, empty values and profiles, as Spring Boot reads it. */
+export type ImportFormat = KeyFormat | 'properties' | 'spring';
 
 /** Field names for values that are binary or have attributes. */
 export const valueFields = {
@@ -30,30 +32,53 @@ export const valueFields = {
 
 const valueBytesMax = 512 * 1024;
 
-/** Infers the format from the file name. JSON is parsed as YAML. */
-export function formatOf(file: string): KeyFormat {
+/** Infers the format from the file name. */
+export function formatOf(file: string): ImportFormat {
+  if (/\.properties$/i.test(file)) return 'properties';
+  if (/\.json[c5]?$/i.test(file)) return 'json';
   return /(?:^|[/\\])\.env(?:\.[^/\\]*)?$|\.env$/i.test(file) ? 'env' : 'yaml';
 }
 
 /**
- * Reads keys with their values from YAML, JSON, `.env`, or an export of Consul or etcd.
+ * Reads keys with their values from YAML, JSON, `.env`, `.properties`, or an export of Consul or etcd.
  *
  * @param file Its name, for the messages.
  * @param prefix Prepended to each key.
+ * @param isSecret Messages give only line numbers, since what looks like a name may be a part of a value.
  * @throws FileError with everything that is wrong.
  */
-export function parseKeys(text: string, file: string, format: ImportFormat, prefix: string): KeyFile {
+export function parseKeys(text: string, file: string, format: ImportFormat, prefix: string, isSecret = false): KeyFile {
+  try {
+    return checkedKeys(text, { file, format, prefix }, (key) => (isSecret ? 'this name' : key));
+  } catch (error) {
+    if (!isSecret || !(error instanceof FileError)) throw error;
+    throw new FileError(error.problems.map((problem) => ({ ...problem, field: '' })));
+  }
+}
+
+interface Reading {
+  readonly file: string;
+  readonly format: ImportFormat;
+  readonly prefix: string;
+}
+
+function checkedKeys(text: string, reading: Reading, named: (key: string) => string): KeyFile {
+  const { file } = reading;
   const problems: FileProblem[] = [];
   const notes: string[] = [];
   const keys = new Map<string, FileKey>();
-  for (const { key, problem, ...facts } of placedKeys(text, { file, format, prefix }, problems, notes)) {
+  for (const { key, problem, ...facts } of placedKeys(text, reading, problems, notes)) {
     if (!isKey(key)) {
       problems.push(
-        problem(`"${key}" is not a valid key; write 1 to ${keyBytesMax} bytes of text without control characters`),
+        problem(
+          `${named(`"${key}"`)} is not a valid key; write 1 to ${keyBytesMax} bytes of text without control characters`,
+        ),
       );
-    } else if (keys.has(key)) problems.push(problem(`${key} appears twice; write it once`));
+    } else if (keys.has(key)) problems.push(problem(`${named(key)} appears twice; write it once`));
     else if (facts.value.length > valueBytesMax) {
-      problems.push(problem(`the value of ${key} has more than ${valueBytesMax / 1024} KiB; write a shorter one`));
+      problems.push(
+        problem(`the value of ${named(key)} has more than ${valueBytesMax / 1024} KiB; write a shorter one`),
+      );
     } else keys.set(key, { key, ...facts });
   }
   if (problems.length > 0) throw new FileError(problems);
@@ -65,20 +90,38 @@ export function parseKeys(text: string, file: string, format: ImportFormat, pref
 
 function placedKeys(
   text: string,
-  { file, format, prefix }: { readonly file: string; readonly format: ImportFormat; readonly prefix: string },
+  { file, format, prefix }: Reading,
   problems: FileProblem[],
   notes: string[],
 ): PlacedKey[] {
   const prefixed = (each: PlacedKey): PlacedKey => ({ ...each, key: prefix + each.key });
   if (format === 'env') return parseEnv(text, file).map(prefixed);
   if (format === 'docker') return parseDocker(text, file).map(prefixed);
+  const syntax = format === 'spring' ? springSyntax(text, file) : format;
+  if (syntax === 'properties') {
+    const documents = readProperties(text, file, true);
+    if (format === 'spring' || documents.some(hasSpringCondition))
+      return springKeys(documents, prefix, problems, notes);
+    return readProperties(text, file, false).flatMap(({ problem, value }) =>
+      Object.entries(value).map(([key, each]) =>
+        prefixed({ key, value: Buffer.from(String(each)), problem: (what) => problem([key], what) }),
+      ),
+    );
+  }
   if (looksLikeEnv(text)) {
-    const problem = 'looks like a .env file; add --format env, or --format docker if Docker alone reads it';
+    const problem =
+      'has lines NAME=value, whose quotes and backslashes depend on the program that reads them; ' +
+      'add --format properties for Java, --format docker for `docker run`, or --format env for a .env file';
     throw new FileError([{ file, line: 1, field: '', text: problem }]);
   }
-  const documents = readYaml(text, file, true);
+  const documents = readYaml(withoutJsonComments(text, file, syntax === 'json'), file, true);
   if (format === 'spring' || documents.some(hasSpringCondition)) return springKeys(documents, prefix, problems, notes);
   return keysOfYaml(documents, problems, notes).map(prefixed);
+}
+
+/** Standard input has no name that would show the syntax. */
+function springSyntax(text: string, file: string): ImportFormat {
+  return looksLikeEnv(text) && !/\.ya?ml$/i.test(file) && formatOf(file) !== 'env' ? 'properties' : formatOf(file);
 }
 
 function keysOfYaml(documents: readonly YamlDocument[], problems: FileProblem[], notes: string[]): PlacedKey[] {

@@ -2,6 +2,9 @@ import type { FileProblem } from '../../base/text/file-text.ts';
 import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
 import { isGroup, type PlacedKey } from './key-parts.ts';
 
+/** Of YAML or of `.properties`. */
+type SpringDocument = Pick<YamlDocument, 'value' | 'problem'>;
+
 interface Property {
   /** Spring's name, such as `routes[0].id`. */
   readonly name: string;
@@ -17,18 +20,18 @@ const profileCondition = /^spring\.(?:profiles|config\.activate\.onprofile)$/;
 const profileName = /^[\p{L}\p{N}_.+@-]+$/u;
 
 /** Whether a document applies only to some profiles or platforms. */
-export function hasSpringCondition(document: YamlDocument): boolean {
+export function hasSpringCondition(document: SpringDocument): boolean {
   if (!isGroup(document.value)) return false;
   const spring = Object.entries(document.value).filter(([name]) => name.startsWith('spring'));
   return propertiesOf(document, Object.fromEntries(spring)).some(({ name }) => condition.test(name));
 }
 
 /**
- * Reads YAML as Spring Boot does, and returns whole keys. With the prefix `config/orders/`, a document for the profile
+ * Reads documents as Spring Boot does, and returns whole keys. With the prefix `config/orders/`, a document for the profile
  * `dev` goes to `config/orders,dev/`.
  */
 export function springKeys(
-  documents: readonly YamlDocument[],
+  documents: readonly SpringDocument[],
   prefix: string,
   problems: FileProblem[],
   notes: string[],
@@ -74,7 +77,7 @@ export function springKeys(
   return keys;
 }
 
-function propertiesOf(document: YamlDocument, value: unknown, path: Path = [], name = '', key = ''): Property[] {
+function propertiesOf(document: SpringDocument, value: unknown, path: Path = [], name = '', key = ''): Property[] {
   const children = Array.isArray(value) ? [...value.entries()] : isGroup(value) ? Object.entries(value) : [];
   if (children.length === 0) {
     const text = typeof value === 'string' ? value : '';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { FileError, textOf } from '../../../src/base/text/file-text.ts';
 import { envValue } from '../../../src/cli/config/env-text.ts';
 import { exportText } from '../../../src/cli/config/export-text.ts';
-import { formatOf, type ImportFormat, type KeyFormat, parseKeys } from '../../../src/cli/config/key-file.ts';
+import { formatOf, type ImportFormat, parseKeys } from '../../../src/cli/config/key-file.ts';
 import type { ConfigEntry } from '../../../src/client/config/config-types.ts';
 import { cases } from '../../kit/project/effort.ts';
 
@@ -16,7 +16,7 @@ function read(content: string | Uint8Array, format: ImportFormat = 'yaml', prefi
 }
 
 /** The problems of a file, without its name. */
-function problems(content: string, format: KeyFormat = 'yaml'): string[] {
+function problems(content: string, format: ImportFormat = 'yaml'): string[] {
   try {
     return [`read as ${JSON.stringify(read(content, format))}`];
   } catch (error) {
@@ -108,11 +108,100 @@ describe('keys in YAML and JSON', () => {
     ['just text\n', '1: holds no keys; write them as .+'],
     ['- a\n', '1: holds no keys; write them as .+'],
     ['# nothing\n', ' ?has no keys; write them as .+'],
-    ['# settings\nA=1\n', '1: looks like a .env file; add --format env, or --format docker if Docker alone reads it'],
+    ['# settings\nA=1\n', '1: has lines NAME=value, .+ --format properties for Java, .+'],
   ])('are rejected in %j', (yaml, problem) => {
     const pattern =
       problem.includes('.+') || problem.includes('\\') ? problem : problem.replace(/[[\]().*+?]/g, '\\$&');
     expect(problems(yaml).join('\n')).toMatch(new RegExp(`^(?:f: )?${pattern}$`));
+  });
+});
+
+describe('keys in JSON with comments', () => {
+  const json =
+    '// shop\n{\n  "port": 80, // public\n  // "old": 1,\n  "debug": /* ! */ false,\n  "url": "http://a/*b*/",\n}';
+
+  it.each(['json', 'yaml', 'spring'] as const)('have no comment in them, in the format %s', (format) => {
+    expect(read(json, format)).toEqual({ port: '80', debug: 'false', url: 'http://a/*b*/' });
+    expect(read('{"a": 1.10}// x\n{"b": "c:"/* y */}', format)).toEqual({ a: '1.10', b: 'c:' });
+  });
+
+  it('differ from YAML with slashes', () => {
+    expect(read('{ url: http://a//b }')).toEqual({ url: 'http://a//b' });
+    expect(read('url: a // b')).toEqual({ url: 'a // b' });
+  });
+
+  it.each([
+    ['{\n  port: 80, // public\n  debug: false\n}', 'yaml', '2: is not valid JSON: write names and text in double'],
+    [`{"a": 1}\n{"b": 'x\\n'}`, 'json', '2: is not valid JSON: write names and text in double'],
+    ['{"a": 1\n"b": 2}', 'json', '2: is not valid JSON: a comma is missing'],
+    ['{"a": 1, /* x\n"b": 2}', 'yaml', 'is not valid JSON'],
+    ['/* x\n*/ {"a": 1,\n"a": 2}', 'json', '3: a: is a duplicate key'],
+  ] as const)('are rejected in %j', (text, format, problem) => {
+    expect(problems(text, format)).toEqual([expect.stringContaining(problem)]);
+  });
+});
+
+describe('keys in .properties', () => {
+  it("have Java's escapes, separators and continued lines", () => {
+    const text =
+      '! shop\ntitle=Gr\\u00fc\\u00dfe\nurl = jdbc\\:x\\://h/$db#1\nlist: a,\\\n   b\nq "x"\n#---\nn=1\nn=2\nnone';
+    const keys = { title: 'Grüße', url: 'jdbc:x://h/$db#1', list: 'a,b', q: '"x"', n: '2', none: '' };
+    expect(read(text, 'properties')).toEqual(keys);
+    expect(formatOf('x/application-dev.properties')).toBe('properties');
+  });
+
+  it.each(['properties', 'spring'] as const)(
+    "go to one prefix for each of Spring's profiles, in the format %s",
+    (format) => {
+      const text = 'hosts[]=a, b\\,c\n#---\nspring.config.activate.on-profile=dev\nshop.debug=true\n';
+      expect(read(text, format, 'shop/')).toEqual({
+        'shop/hosts[0]': 'a',
+        'shop/hosts[1]': 'b,c',
+        'shop,dev/shop.debug': 'true',
+      });
+    },
+  );
+
+  // Observed with Spring Boot 4.2.
+  it.each([
+    ['!--- ', true],
+    ['# x\n\n#---', true],
+    ['! x\n#---', true],
+    ['#---\n#---', true],
+    [' #---', false],
+    ['#----', false],
+    ['# x\n#---', false],
+    ['#---\n\n! x', false],
+  ])('are separated by %j: %s', (separator, isSeparated) => {
+    const keys = read(`a=1\n${separator}\nspring.config.activate.on-profile=dev\nb=2`, 'spring', 's/');
+    expect(keys).toEqual({ [isSeparated ? 's/a' : 's,dev/a']: '1', 's,dev/b': '2' });
+  });
+
+  it.each([
+    ['a=\\u0041\nb=C:\\users', '2: has \\u without four hexadecimal digits; write a backslash twice'],
+    ['a=\\ud800', '1: has a lone surrogate (\\ud800 to \\udfff); write the whole character'],
+  ])('are rejected in %j', (text, problem) => {
+    expect(problems(text, 'properties')).toEqual([problem]);
+  });
+});
+
+describe('a secret of several lines without quotes', () => {
+  const line = 'QUJD'.repeat(16);
+
+  it.each(['env', 'docker'] as const)('becomes no name, in the format %s', (format) => {
+    for (const rest of ['aHVudGVyMg==', 'aHVudGVyMjI=', `${line}\naHVudGVyMg==`]) {
+      const found = problems(`KEY=${line}\n${rest}\n`, format);
+      expect(found).toEqual([
+        expect.stringMatching(/^2: (?:may continue the base64|is not an assignment|has no value)/),
+      ]);
+    }
+    expect(read(`KEY=${line}\n\nNONE123=\n`, format)).toEqual({ KEY: line, NONE123: '' });
+  });
+
+  it('is not quoted by an error, if the file is secret', () => {
+    for (const text of ['KEY=first\nhunter2=a#b\n', 'KEY=first\nhunter2=\nhunter2=\n']) {
+      expect(() => parseKeys(text, 'f', 'env', '', true)).toThrow(/^f:\d: (?!.*hunter2)/);
+    }
   });
 });
 
