@@ -74,7 +74,7 @@ async function createAgent(
   log: AgentLog,
   onLeft: () => void,
 ): Promise<{ readonly agent: LocalAgent; readonly startup: Settings['startup'] }> {
-  checkPlaintext(flags, log);
+  checkPlaintext(flags);
   const file = await StateFile.open(flags.dataDir, log);
   const config = await readSettings(flags, log, file.importedTokens);
   let { credentials, importedTokens: tokens } = config;

@@ -24,7 +24,6 @@ export interface AgentFlags {
   readonly http?: Listener;
   readonly dns?: Listener;
   readonly enableLocalScriptChecks?: boolean;
-  readonly requireTls?: boolean;
   readonly ca?: string;
   readonly certificate?: string;
   readonly key?: string;
@@ -92,17 +91,19 @@ async function tokensToImport(config: ConsulConfig, imported: Tokens | undefined
 /**
  * Each request carries the secret of the lease, and often a token.
  *
- * @throws FileError if the options forbid that for a member.
+ * @throws FileError if those would cross the network in plaintext.
  */
-export function checkPlaintext({ members, preferredMembers = [], requireTls }: AgentFlags, log: AgentLog): void {
+export function checkPlaintext({ members, preferredMembers = [] }: AgentFlags): void {
   const plain = [...members, ...preferredMembers].filter(
     (member) => member.protocol === 'http:' && !isLoopback(hostOf(member)),
   );
   if (plain.length === 0) return;
   const hosts = [...new Set(plain.map(({ host }) => host))].join(', ');
-  const how = `to ${hosts} in plaintext; give the members TLS, and the agent --ca`;
-  if (requireTls === true) throw fileError('--require-tls', `all tokens would travel ${how}`);
-  log.warn(`all tokens travel ${how}. --require-tls forbids plaintext`);
+  const next = 'give the members TLS, and the agent --ca';
+  throw fileError(
+    '--members',
+    `tokens and the key of the agent's lease would travel to ${hosts} in plaintext; ${next}`,
+  );
 }
 
 function hostOf(member: URL): string {

@@ -11,7 +11,7 @@ const consulDirectory = '/etc/consul.d';
 
 const examples = `
 Examples:
-  rollcall agent --members 10.0.0.1:7403,10.0.0.2:7403,10.0.0.3:7403
+  rollcall agent --members 10.0.0.1:7403,10.0.0.2:7403,10.0.0.3:7403 --ca ca.crt
   rollcall agent --members 127.0.0.1:7403 --data-dir data --config-dir consul.d`;
 
 interface Options extends Omit<AgentFlags, 'configDir' | 'members' | 'preferredMembers'> {
@@ -46,7 +46,7 @@ export function addAgentCommand(program: Command, io: CliIo): void {
     .option('--http <address>', 'ip:port or off (default: 127.0.0.1:8500)', parseListener)
     .option('--dns <address>', 'ip:port or off (default: 127.0.0.1:8600)', parseListener)
     .option('--enable-local-script-checks', 'run the script checks that the files define')
-    .option('--require-tls', 'do not start if tokens would travel to a member in plaintext')
+    .addOption(new Option('--require-tls').hideHelp())
     .addHelpText('after', examples)
     .action(async (_options: unknown, command: Command) => {
       const flags = flagsOf(command, io);

@@ -249,7 +249,7 @@ const security = {
   'plaintext-tokens': warning(
     0,
     `An agent or another client has sent a token from another machine without TLS ${recently}.`,
-    'use TLS, start agents with `rollcall agent --require-tls`, and renew the tokens',
+    'use TLS, and renew the tokens; see docs/operating/tls.md',
     'administrators',
   ),
 };

@@ -177,22 +177,16 @@ it("imports Consul's persisted tokens at the first start, unless the files set t
   ]);
 });
 
-it('warns of plaintext to another machine, and forbids it on request', () => {
-  const check = (member: string, requireTls: boolean): void =>
-    checkPlaintext(
-      {
-        members: [new URL('http://[::1]:1')],
-        preferredMembers: [new URL(member)],
-        requireTls,
-        dataDir: '',
-        configDir: [],
-      },
-      log,
-    );
-  for (const safe of ['http://127.0.0.1:1', 'http://localhost:1', 'https://10.0.0.1:1']) check(safe, true);
-  expect(() => check('http://10.0.0.1:1', true)).toThrow(
-    '--require-tls: all tokens would travel to 10.0.0.1:1 in plaintext',
+it('rejects plaintext to another machine', () => {
+  const check = (member: string): void =>
+    checkPlaintext({
+      members: [new URL('http://[::1]:1')],
+      preferredMembers: [new URL(member)],
+      dataDir: '',
+      configDir: [],
+    });
+  for (const safe of ['http://127.0.0.1:1', 'http://localhost:1', 'https://10.0.0.1:1']) check(safe);
+  expect(() => check('http://10.0.0.1:1')).toThrow(
+    'to 10.0.0.1:1 in plaintext; give the members TLS, and the agent --ca',
   );
-  check('http://10.0.0.1:1', false);
-  expect(warnings).toEqual([expect.stringContaining('all tokens travel to 10.0.0.1:1 in plaintext')]);
 });

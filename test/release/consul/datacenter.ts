@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 import { eventually } from '../../kit/fixtures/waiting.ts';
@@ -18,7 +19,7 @@ type Machines = Readonly<Record<keyof typeof addresses, Machine>>;
 
 const agentCommands: Readonly<Record<Product, string>> = {
   consul: 'consul agent -config-dir /etc/consul.d',
-  rollcall: `rollcall agent --members http://${addresses.server}:7403 --data-dir /var/lib/rollcall-agent`,
+  rollcall: `rollcall agent --members ${addresses.server}:7403 --ca /etc/consul.d/ca.crt --data-dir /var/lib/rollcall-agent`,
 };
 
 export const clients: readonly Client[] = ['alpha', 'beta'];
@@ -40,12 +41,18 @@ export class Datacenter {
     writeFileSync(join(directory, 'rollcall'), `#!/bin/sh\nexec ${process.execPath} ${launcher} "$@"`, { mode: 0o755 });
     const hosts = Object.entries({ localhost: '127.0.0.1', ...addresses }).map(([name, ip]) => `${ip} ${name}\n`);
     const environment = `export PATH=${directory}:$PATH ROLLCALL_SERVER=${addresses.server}:7400 CHECKPOINT_DISABLE=1`;
+    const folder = new ClusterFolder(join(directory, 'tls'), Date.now());
+    await folder.addAuthorities();
+    const files = await folder.addInitialMember({ id: 'server', host: addresses.server, port: 7_400 }, []);
+    const pem = (name: string): string => readFileSync(join(files, name), 'utf8');
     const add = async (name: keyof Machines): Promise<Machine> => {
       const onHost = await sandbox.addHost(name, addresses[name]);
       const run = (script: string): TerminalCommand => sandbox.start(onHost(`${environment}\n${script}`));
       const machine = new Machine(name, addresses[name], join(directory, name), run);
       machine.write('/etc/hosts', hosts.join(''));
       machine.write('/etc/resolv.conf', 'nameserver 127.0.0.1\n');
+      machine.write('/etc/consul.d/ca.crt', pem('members-ca.crt'));
+      machine.write('/etc/consul.d/agent.token', '');
       machine.write('/etc/consul.d/consul.json', {
         data_dir: '/var/lib/consul',
         bind_addr: machine.address,
@@ -56,6 +63,7 @@ export class Datacenter {
       return machine;
     };
     const machines = { server: await add('server'), alpha: await add('alpha'), beta: await add('beta') };
+    for (const name of ['member.crt', 'member.key']) machines.server.write(name, pem(name));
     cleanUp(async () => {
       await sandbox.close();
       for (const machine of Object.values(machines)) machine.close();
@@ -73,6 +81,8 @@ export class Datacenter {
     const [client, peer, web] = [7400, 7401, 7403].map((port) => `${server.address}:${port}`);
     server.write('member.yaml', {
       memberId: 'server',
+      // Agents need TLS, while the tests call in plaintext.
+      tls: { certificate: 'member.crt', key: 'member.key', memberCa: '/etc/consul.d/ca.crt' },
       insecure: true,
       dataDirectory: '/var/lib/rollcall',
       initialMembers: [{ id: 'server', client, peer }],

@@ -105,7 +105,9 @@ async function replaceAgent(name: Client, commands: string): Promise<void> {
       datacenter.startAgent(name, 'rollcall', `env $(cat defaults) ${state} ${unit}`),
   };
   for (const caller of callers) caller.isAgentRestarting = caller.machine === machine;
-  for (const command of commandsOf(commands.replace(/,\S+ > \/etc\/default\/rollcall-agent/, ' > defaults'))) {
+  for (const command of commandsOf(
+    commands.replace(/,\S+ > /, ' > ').replaceAll('/etc/default/rollcall-agent', 'defaults'),
+  )) {
     await (actions[command]?.() ?? machine.outputOf(command));
   }
   for (const caller of callers) caller.isAgentRestarting = false;
