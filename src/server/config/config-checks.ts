@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import type { ConfigProblem } from '../../daemon/config/config-document.ts';
 import type { CheckedConfig } from './config-schema.ts';
-import { loginWarnings } from '../login/login-config.ts';
+import { loginProblems } from '../login/login-config.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
 
@@ -25,6 +25,7 @@ export function checkCrossFields(config: PartialConfig): ConfigProblem[] {
     ...openListeners(config),
     ...tlsFiles(config),
     ...enforcement(config),
+    ...loginProblems(config.auth?.oidc),
     ...raftTimes(config),
   ];
 }
@@ -36,7 +37,6 @@ export function warningsOf(config: CheckedConfig): ConfigProblem[] {
     ...memberWarnings(config),
     ...ipv4OnlyListeners(config),
     ...wildcardAdministrators(config),
-    ...loginWarnings(config.auth.oidc),
   ];
 }
 

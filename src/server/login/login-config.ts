@@ -69,11 +69,11 @@ export const oidcSchema = z.strictObject({
 });
 
 /** Google also verifies the company address of a private account, which outlives the employment. */
-export function loginWarnings(oidc: LoginConfig | undefined): ConfigProblem[] {
+export function loginProblems(oidc: LoginConfig | undefined): ConfigProblem[] {
   if (oidc === undefined || keysAddress(oidc.issuer)?.hostname !== 'accounts.google.com') return [];
   if (Object.hasOwn(oidc.requiredClaims, 'hd')) return [];
   const text =
-    'is Google, where private accounts can have addresses of your company; ' +
+    'is Google, where anybody has an account, and private ones can have addresses of your company; ' +
     'accept only your own with `requiredClaims: { hd: [example.com] }`';
   return [{ path: ['auth', 'oidc', 'issuer'], text }];
 }

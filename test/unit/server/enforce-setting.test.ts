@@ -35,11 +35,15 @@ it('an administrator with a wildcard causes a warning', () => {
   expect(configOf('jwt:i:alice, "jwt:i:*"').warnings).toMatchObject([{ field: 'auth.administrators[1]' }]);
 });
 
-it.each([
-  ['https://accounts.google.com', 'parameters: { hd: example.com }', [expect.stringContaining('requiredClaims')]],
-  ['https://accounts.google.com', 'requiredClaims: { hd: [example.com] }', []],
-  ['https://login.example.com', '', []],
-])('warns if %s with "%s" accepts private accounts', (issuer, more, warnings) => {
-  const auth = `auth: { oidc: { issuer: "${issuer}", clientId: c, keyFile: k, ${more} } }`;
-  expect(memberConfigOf(`${member}\n${auth}\n`, 'a.yaml', root).warnings.map(({ text }) => text)).toEqual(warnings);
+it('rejects a login at Google that accepts private accounts', () => {
+  const loginAt = (issuer: string, more: string) =>
+    memberConfigOf(
+      `${member}\nauth: { oidc: { issuer: "${issuer}", clientId: c, keyFile: k, ${more} } }\n`,
+      'a.yaml',
+      root,
+    );
+  const google = 'https://accounts.google.com';
+  expect(() => loginAt(google, 'parameters: { hd: example.com }')).toThrow(/auth\.oidc\.issuer: .*requiredClaims/);
+  expect(loginAt(google, 'requiredClaims: { hd: [example.com] }').warnings).toEqual([]);
+  expect(loginAt('https://login.example.com', '').warnings).toEqual([]);
 });
