@@ -71,6 +71,7 @@ data:
     rejoin: true
     auth:
       administrators: [cert:operator]
+      enforce: true
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -98,9 +98,10 @@ data:
       localPlaintext: false
     # A pod may come back without its volume.
     rejoin: true
-    # The certificate that `rollcall init` makes for you.
+    # The certificate that `rollcall init` makes for you. Every other client needs a role.
     auth:
       administrators: [cert:operator]
+      enforce: true
 ---
 # A StatefulSet for each member: all pods of one StatefulSet would get the same Secrets, and with them the keys of all
 # members. They differ in what the second one names.

@@ -28,6 +28,7 @@ tls:
   memberCa: tls/members-ca.crt
   clientCa: tls/clients-ca.crt
 
-# The certificate that `rollcall init` makes for you.
+# The certificate that `rollcall init` makes for you. Every other client needs a role.
 auth:
   administrators: [cert:operator]
+  enforce: true

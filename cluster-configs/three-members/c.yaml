@@ -5,8 +5,8 @@
 # Required. This member's name: 1 to 64 of a-z, 0-9 and "-". Never reuse it for another machine or an emptied directory.
 memberId: c
 
-# Required. Where this member keeps its log, state and identity. Relative to the working directory. "~" and environment
-# variables such as ${HOME} are expanded.
+# Required. Where this member keeps its log, state and identity. Relative to this file, or to /var/lib/rollcall if that
+# is in /etc/rollcall. "~" and environment variables such as ${HOME} are expanded.
 dataDirectory: .rollcall/c
 
 # Required. The members that form the cluster, the same in every member's file. Once formed, the cluster keeps its own

@@ -99,12 +99,16 @@ Examples:
       const value: Role = { name, rules: flags.allow ?? [], identities: flags.for ?? [] };
       const changed = await withRetryNotices(context, (client) => client.access.putRole(value));
       context.output.message(changed ? `role ${name} is set` : `role ${name} is unchanged`);
-      for (const { key, lock } of value.rules) noteNamespace(key ?? lock, context);
-      noteDefaultNamespace(value.rules, context);
+      noteNamespaces(value.rules, context);
       for (const warning of wildcardWarnings(value.identities)) context.output.message(`warning: ${warning}`);
       if (value.rules.length === 0) context.output.message('warning: it allows nothing; add permissions with --allow');
       if (value.identities.length === 0) context.output.message('warning: nobody has it; name identities with --for');
     });
+}
+
+export function noteNamespaces(rules: readonly Rule[], context: CliContext): void {
+  for (const { key, lock } of rules) noteNamespace(key ?? lock, context);
+  noteDefaultNamespace(rules, context);
 }
 
 /** Warns about `key:web/*`, which looks like the key prefix `web/` but means the namespace `web`. */
@@ -138,12 +142,12 @@ async function showRoles(context: CliContext): Promise<void> {
   output.message(enforcementTexts[enforcement]);
 }
 
-function ruleText({ key, lock, service = '', verbs: allowed }: Rule): string {
+export function ruleText({ key, lock, service = '', verbs: allowed }: Rule): string {
   const records = key === undefined ? (lock === undefined ? service : `lock:${lock}`) : `key:${key}`;
   return `${allowed.join(',')}=${records}`;
 }
 
-function parseRule(text: string): Rule {
+export function parseRule(text: string): Rule {
   const [names, records] = parsePair(text);
   const allowed = names.split(',').map(parseVerb);
   return { verbs: allowed, ...parseRecords(records) };

@@ -8,12 +8,13 @@ import { dateOf } from './credential-text.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { bytesOf } from '../input-file.ts';
 import { withHint } from '../cluster/operation-errors.ts';
+import { type AllowFlags, allowOption, grantHint, grantOwnRole } from './own-role.ts';
 import { unknownName } from './role-command.ts';
 import { parseInteger } from '../values.ts';
 
 const examples = `
 Examples:
-  rollcall token create ci --days 30 > ci.token
+  rollcall token create ci --days 30 --allow 'read=*' > ci.token
   rollcall token create web --days 0 --file consul.token
   rollcall token renew ci --days 30 > ci.new && mv ci.new ci.token
   rollcall token list
@@ -23,7 +24,7 @@ Examples:
 const tokenFileBytesMax = 16 * 1_024;
 const createExamples = `
 Examples:
-  rollcall token create ci --days 30 > ci.token
+  rollcall token create ci --days 30 --allow 'read=*' > ci.token
   rollcall token create web --days 0 --file consul.token`;
 const dayMs = 86_400_000;
 const daysDefault = 90;
@@ -87,8 +88,9 @@ function addRevocation(token: Command, io: CliIo): void {
     });
 }
 
-interface CreationFlags {
+interface CreationFlags extends AllowFlags {
   readonly days: number;
+  /** Contains an existing token to import. */
   readonly file?: string;
 }
 
@@ -101,8 +103,8 @@ function addCreations(token: Command, io: CliIo): void {
         (text) => parseInteger(text),
         daysDefault,
       )
-      .action(async (name: string, { days, file }: CreationFlags, command: Command) =>
-        create(contextOf(command, io), { name, ttlMs: days * dayMs, renew }, file),
+      .action(async (name: string, { days, ...flags }: CreationFlags, command: Command) =>
+        create(contextOf(command, io), { name, ttlMs: days * dayMs, renew }, flags),
       );
   };
   creates(
@@ -114,6 +116,7 @@ function addCreations(token: Command, io: CliIo): void {
           'permissions. With --file, imports an existing token, such as a Consul token.',
       )
       .option('--file <file>', 'import the token in this file instead of generating one; - for standard input')
+      .addOption(allowOption())
       .addHelpText('after', createExamples),
     false,
   );
@@ -130,13 +133,21 @@ function addCreations(token: Command, io: CliIo): void {
   );
 }
 
-/** @param file Contains an existing token to import. */
-async function create(context: CliContext, options: CreateTokenOptions, file: string | undefined): Promise<void> {
+async function create(
+  context: CliContext,
+  options: CreateTokenOptions,
+  { allow: rules, file }: Omit<CreationFlags, 'days'>,
+): Promise<void> {
   const { output } = context;
   const { name, renew } = options;
   const token = file === undefined ? undefined : await tokenIn(file, context.io);
   const created = await withRetryNotices(context, async (client) => {
     if (token !== undefined) await rejectKnown(token, client);
+    // The role comes first, since a failure after the creation would lose the token.
+    if (rules !== undefined) {
+      await rejectTaken(name, client);
+      await grantOwnRole(client, context, { name, rules, identity: `token:${name}` });
+    }
     return client.access.createToken({ ...options, token });
   }).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
@@ -154,9 +165,15 @@ async function create(context: CliContext, options: CreateTokenOptions, file: st
   if (token === undefined) await output.lines([created.token]);
   const advice = token === undefined ? ' Keep the token now.' : '';
   output.message(`token:${name} is valid until: ${dateOf(created.expiresMs)}.${advice}`);
-  if (renew !== true) {
-    output.message(`Grant permissions: \`rollcall role set ROLE --allow read=SERVICE --for token:${name}\``);
-  }
+  if (renew !== true && rules === undefined) output.message(grantHint(name, `token:${name}`));
+}
+
+/** The holder of an existing token must not get the permissions of a rejected request. */
+async function rejectTaken(name: string, client: RollcallClient): Promise<void> {
+  if (!(await client.access.tokens()).some((each) => each.name === name)) return;
+  const hint = 'choose another name, or change its permissions with `rollcall role set`';
+  const facts = { reason: 'ALREADY_REGISTERED', code: 'ALREADY_EXISTS', field: 'name' } as const;
+  throw new CliError(exitCodes.conflict, `token:${name} already exists`, hint, facts);
 }
 
 async function tokenIn(file: string, io: CliIo): Promise<string> {

@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync
 import { join } from 'node:path';
 import { pemParts } from '../../base/text/pem.ts';
 import { counted } from '../../base/text/quantities.ts';
+import type { ClientTls } from '../../client/connection/client-tls.ts';
 import { shellQuote } from '../../format/shell-quote.ts';
 import { type Issued, issue, createCa } from '../../server/tls/certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -97,13 +98,9 @@ export class ClusterFolder {
     }
   }
 
-  /** Resolves with its folder. @param enforces Sets `auth.enforce`. */
-  addInitialMember(
-    member: PlannedMember,
-    members: readonly PlannedMember[],
-    enforces: boolean = false,
-  ): Promise<string> {
-    return this.#addMember(member, configurationOf(member, members, [], enforces));
+  /** Resolves with its folder. */
+  addInitialMember(member: PlannedMember, members: readonly PlannedMember[]): Promise<string> {
+    return this.#addMember(member, configurationOf(member, members, []));
   }
 
   /** Resolves with notes for the operator. @param servers Client addresses of the cluster that it joins. */
@@ -173,8 +170,18 @@ export class ClusterFolder {
     );
   }
 
-  /** @param servers Addresses for its client.env. Default: the members in this folder. */
-  async addClient(name: string, servers?: readonly string[]): Promise<string> {
+  /** How the operator reaches the cluster; undefined if that client's folder was moved away. */
+  operator(): { readonly servers: readonly string[]; readonly tls: ClientTls } | undefined {
+    const folder = join(this.#path, 'clients/operator');
+    const tls = tlsFilesIn(folder);
+    return existsSync(tls.key) ? { servers: this.#servers(), tls } : undefined;
+  }
+
+  /**
+   * @param servers Addresses for its client.env. Default: the members in this folder.
+   * @param beforeWriting Runs once the certificate is issued. If it fails, the folder stays unchanged.
+   */
+  async addClient(name: string, servers?: readonly string[], beforeWriting?: () => Promise<void>): Promise<string> {
     const folder = join(this.#path, 'clients', name);
     this.#rejectExisting(folder);
     const issued = await issue(this.#authority('client'), {
@@ -184,14 +191,16 @@ export class ClusterFolder {
       nowMs: this.#nowMs,
     });
     const addresses = servers ?? this.#servers();
+    await beforeWriting?.();
     makeFolder(folder);
     writePair(folder, 'client', issued);
-    this.#copyAuthority('member', join(folder, 'ca.crt'));
+    const { ca, certificate, key } = tlsFilesIn(folder);
+    this.#copyAuthority('member', ca);
     const variables = {
       ROLLCALL_SERVER: addresses.join(','),
-      ROLLCALL_CA: join(folder, 'ca.crt'),
-      ROLLCALL_CERTIFICATE: join(folder, 'client.crt'),
-      ROLLCALL_KEY: join(folder, 'client.key'),
+      ROLLCALL_CA: ca,
+      ROLLCALL_CERTIFICATE: certificate,
+      ROLLCALL_KEY: key,
     };
     // Docker's --env-file keeps quotes, so only a value that the shell would misread gets them.
     const quoted = (value: string): string => (/[\s"'`$&;|<>()\\]/.test(value) ? shellQuote(value) : value);
@@ -339,4 +348,8 @@ export class ClusterFolder {
 
 function makeFolder(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
+}
+
+function tlsFilesIn(folder: string): Readonly<Record<'ca' | 'certificate' | 'key', string>> {
+  return { ca: join(folder, 'ca.crt'), certificate: join(folder, 'client.crt'), key: join(folder, 'client.key') };
 }

@@ -3,10 +3,11 @@ import { domainToASCII } from 'node:url';
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { SystemClock } from '../../base/system-clock.ts';
+import { type AllowFlags, allowOption, grantHint, grantOwnRole } from '../access/own-role.ts';
 import { addRevokeCommands } from '../access/revoke-command.ts';
 import type { ClusterFolder, KnownCertificate } from './cluster-folder.ts';
 import type { PlannedMember } from './member-template.ts';
-import { type CliContext, type CliIo, contextOf } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { parseServers } from '../values.ts';
@@ -20,12 +21,12 @@ const directoryFlag = ['--directory <path>', 'folder with the CAs and certificat
 
 const initExamples = `
 Examples:
-  rollcall init --enforce --members a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
+  rollcall init --members a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
   rollcall init --members a=127.0.0.1:7410,b=127.0.0.1:7420,c=127.0.0.1:7430`;
 
 const examples = {
   list: 'rollcall certs list',
-  client: 'rollcall certs client web',
+  client: "rollcall certs client web --allow register=web --allow 'read=*'",
   member: 'rollcall certs member d=10.0.0.4 --join 10.0.0.1:7400',
   renew: 'rollcall certs renew',
   rotate: 'rollcall certs rotate',
@@ -64,7 +65,6 @@ interface Located {
 
 interface InitFlags extends Located {
   readonly members: readonly PlannedMember[];
-  readonly enforce?: true;
 }
 
 export function addInitCommand(program: Command, io: CliIo): void {
@@ -73,7 +73,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
     .summary('prepare a cluster with TLS')
     .description(
       'Writes configurations, certificates and keys for the members of a new cluster, and a certificate for you. ' +
-        'Starts nothing. Certificates are valid for a year.',
+        'The members enforce permissions. Starts nothing. Certificates are valid for a year.',
     )
     .requiredOption(
       '--members <list>',
@@ -81,7 +81,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
         `members and HTTP; without a port, it is ${defaultPort}`,
       parseMembers,
     )
-    .option('--enforce', 'enforce permissions from the first start, and after a loss of all data: sets auth.enforce')
+    .addOption(new Option('--enforce').hideHelp())
     .option(...directoryFlag)
     .addHelpText('after', initExamples)
     .action(async (flags: InitFlags, command: Command) => {
@@ -93,7 +93,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
         throw new CliError(exitCodes.conflict, `${flags.directory} already exists`, hint);
       }
       await folder.addAuthorities();
-      for (const member of members) await folder.addInitialMember(member, members, flags.enforce === true);
+      for (const member of members) await folder.addInitialMember(member, members);
       const client = await folder.addClient('operator', members.map(clientAddress));
       if (context.output.format === 'json') await show(context, folder.certificates());
       else {
@@ -104,12 +104,11 @@ export function addInitCommand(program: Command, io: CliIo): void {
           '   rollcall serve --config member.yaml',
           '2. Use the cluster with your own certificate:',
           `   set -a; . ${quoteIfNeeded(`${client}/client.env`)}; set +a; rollcall status`,
-          '3. Move the folder "authority" to a safe place. It signs further certificates; no member needs it.',
-          '4. Keep each stateless service callable if its instances lose contact with the members:',
+          '3. Give each client a certificate and its permissions:',
+          `   ${examples.client}`,
+          '4. Move the folder "authority" to a safe place. It signs further certificates; no member needs it.',
+          '5. Keep each stateless service callable if its instances lose contact with the members:',
           '   rollcall fail-open SERVICE full',
-          flags.enforce
-            ? '5. Give each client a role, since only you have permissions: docs/operating/access.md'
-            : '5. Enforce permissions, since every client may change everything: docs/operating/access.md',
         ]);
       }
     });
@@ -120,7 +119,7 @@ export function addCertsCommand(program: Command, io: CliIo): void {
     .command('certs')
     .summary('issue, renew and revoke certificates')
     .description(
-      'Issues and renews certificates in the folder of `rollcall init`. Only `revoke` and `revoked` contact a member.',
+      'Issues and renews certificates in the folder of `rollcall init`. Only `client --allow`, `revoke` and `revoked` contact a member.',
     )
     .addHelpText('after', exampleText(...Object.values(examples)));
   certs
@@ -213,17 +212,24 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     .description(
       'Issues a certificate and its key for a client. Its folder also has a client.env, with the variables that ' +
         'the command line and the client libraries read. It names the members in the folder, or those of --server ' +
-        'or ROLLCALL_SERVER.',
+        "or ROLLCALL_SERVER. With --allow, the cluster must run; if you name no credential, the operator's is used.",
     )
     .argument('<name>', 'the name that members see: letters, digits, ".", "_", "@" and "-"', parseName)
+    .addOption(allowOption())
     .option(...directoryFlag)
     .addHelpText('after', exampleText(examples.client))
-    .action(async (name: string, flags: Located, command: Command) => {
+    .action(async (name: string, flags: Located & AllowFlags, command: Command) => {
       const context = contextOf(command, io);
       const folder = await folderOf(flags, context);
       // A stored login may be for another cluster.
       const isGiven = command.getOptionValueSourceWithGlobals('server') !== 'default';
-      await folder.addClient(name, isGiven ? context.servers : undefined);
+      const [identity, rules] = [`cert:${name}`, flags.allow];
+      await folder.addClient(name, isGiven ? context.servers : undefined, async () => {
+        if (rules === undefined) return;
+        const granting = asOperator(context, command, folder);
+        await withRetryNotices(granting, (client) => grantOwnRole(client, context, { name, rules, identity }));
+      });
+      if (rules === undefined && context.output.format !== 'json') context.output.message(grantHint(name, identity));
       await show(
         context,
         folder.certificates().filter((each) => each.kind === 'client' && each.name === name),
@@ -262,6 +268,18 @@ function addMakingCommands(certs: Command, io: CliIo): void {
         );
       },
     );
+}
+
+/** Unless the user chooses otherwise, the role goes to the cluster of the folder, with the operator's certificate. */
+function asOperator(context: CliContext, command: Command, folder: ClusterFolder): CliContext {
+  const isGiven = (option: string): boolean =>
+    ['cli', 'env'].includes(command.getOptionValueSourceWithGlobals(option) ?? '');
+  const hasCredential =
+    ['context', 'certificate', 'tokenFile'].some(isGiven) || context.io.environment['ROLLCALL_TOKEN'];
+  const operator = hasCredential ? undefined : folder.operator();
+  if (operator === undefined) return context;
+  const servers = isGiven('server') ? context.servers : operator.servers;
+  return { ...context, servers, tls: operator.tls, tokenFile: undefined, login: undefined, checkCluster: () => {} };
 }
 
 function warnOfAbsent({ output }: CliContext, folder: ClusterFolder): void {

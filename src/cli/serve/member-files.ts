@@ -76,6 +76,8 @@ export class MemberFiles {
     const notes: string[] = [];
     const written = keysOf(document.toJS());
     const shared = new Set(this.#members.flatMap(({ keys }) => [...keys.keys()].filter((key) => !ownKeys.has(key))));
+    // In a cluster that does not enforce permissions yet, the new member would reject the clients of the others.
+    if (this.#members.length > 0 && !shared.has('auth.enforce')) document.deleteIn(['auth', 'enforce']);
     for (const key of shared) {
       const [common, ...others] = this.#valuesOf(key, member);
       if (common === undefined) continue;

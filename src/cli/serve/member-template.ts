@@ -20,10 +20,8 @@ export function configurationOf(
   { id, host, port }: PlannedMember,
   members: readonly PlannedMember[],
   join_: readonly string[],
-  enforces: boolean = false,
 ): string {
   const own = listenHostOf(host);
-  const enforce = enforces ? '  # Permissions are enforced, also after a loss of all data.\n  enforce: true\n' : '';
   const listed = members.map(
     (member) => `  - id: ${member.id}
     peer: ${at(member.host, member.port + 1)}
@@ -35,8 +33,8 @@ export function configurationOf(
   return `# Member ${id}. Start it with: rollcall serve --config member.yaml
 # cluster-configs/single.yaml in the package explains every key.
 memberId: ${id}
-# The log and state of this member. Relative to the working directory.
-dataDirectory: .rollcall/${id}
+# The log and state of this member. Relative to this file, or to /var/lib/rollcall if that is in /etc/rollcall.
+dataDirectory: data/${id}
 # The same in the file of every member.
 initialMembers:
 ${listed.join('')}${joins}listen:
@@ -51,8 +49,9 @@ tls:
   key: member.key
   memberCa: members-ca.crt
   clientCa: clients-ca.crt
-# Your own certificate may do everything: docs/operating/access.md.
+# Your own certificate may do everything, and every other client needs a role: docs/operating/access.md.
 auth:
   administrators: [cert:operator]
-${enforce}`;
+  enforce: true
+`;
 }

@@ -1,4 +1,8 @@
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
+import type { MemberConfig } from '../../server/config/config.ts';
+import { noteDataLocation } from '../../server/config/data-location.ts';
 import { startWorkerEarly } from '../../server/threads/worker-start.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';
@@ -62,6 +66,7 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
     const [role, field] = flags.readReplica ? ['read replica', 'read-replica'] : ['learner', 'learner'];
     throw new CliError(exitCodes.usage, `a ${role} needs a cluster to join`, hint, { field });
   }
+  if (given === undefined) settleDataDirectory(config, servers.length > 0);
   const exitCode = given === undefined ? await runInServingThread(config).catch(explainFullHeap) : undefined;
   if (exitCode !== undefined) return exitCode;
   if (config.consensusThread) startWorkerEarly();
@@ -88,6 +93,20 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
   } finally {
     requester.close();
   }
+}
+
+/** A start from another working directory must find the data or fail, and never form a new cluster. */
+function settleDataDirectory(config: MemberConfig, joins: boolean): void {
+  const { dataDirectory, expectedDataDirectory, mayHaveDataElsewhere, memberId } = config;
+  if (expectedDataDirectory !== undefined) return noteDataLocation(expectedDataDirectory, dataDirectory);
+  if (joins || !mayHaveDataElsewhere || existsSync(dataDirectory)) return;
+  throw new CliError(
+    exitCodes.usage,
+    `${dataDirectory} does not exist, but member ${memberId} may have its data below an earlier working directory`,
+    'start it once from there, or write the absolute path as dataDirectory; ' +
+      `if it has no data, run \`mkdir -p -m 700 ${quoteIfNeeded(dataDirectory)}\``,
+    { field: 'dataDirectory' },
+  );
 }
 
 function explainFullHeap(error: unknown): never {

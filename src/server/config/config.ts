@@ -8,7 +8,8 @@ import { formatHostPort } from '../../daemon/config/config-fields.ts';
 import { parseConfig } from './config-load.ts';
 import type { CheckedConfig } from './config-schema.ts';
 import type { Environment } from '../../daemon/config/data-directory.ts';
-import { dataDirectoryOf, expandPath } from '../../daemon/config/data-directory.ts';
+import { expandPath } from '../../daemon/config/data-directory.ts';
+import { dataLocationOf, isOfFormerInit } from './data-location.ts';
 import type { ConfiguredIssuer } from '../access/jwt-keys.ts';
 import { type LoginConfig, loginConfigOf } from '../login/login-config.ts';
 import type { TlsPaths } from '../tls/tls-files.ts';
@@ -29,6 +30,10 @@ export interface MemberConfig {
   readonly remoteTokens: string;
   /** Absolute. */
   readonly dataDirectory: string;
+  /** Where the configuration puts the data, if it was found somewhere else. */
+  readonly expectedDataDirectory: string | undefined;
+  /** A missing data directory does not prove that the member is new. */
+  readonly mayHaveDataElsewhere: boolean;
   readonly initialMembers: readonly ConfiguredMember[];
   readonly listen: {
     readonly client: HostPort;
@@ -87,7 +92,7 @@ export interface MemberConfig {
 /**
  * Reads and checks a member's configuration. Besides the file, it only looks for an existing data directory.
  *
- * @param workingDirectory The base of a relative `dataDirectory`.
+ * @param workingDirectory The base of `file`.
  * @param environment The variables that `dataDirectory` may use.
  * @throws FileError with every problem at once, also where the file cannot be read.
  */
@@ -119,10 +124,10 @@ export function memberConfigOf(
   }));
   const own = initialMembers.find(({ id }) => id === config.memberId);
   if (own === undefined) throw new FileError([document.problem(['memberId'], 'is not in initialMembers; add it')]);
-  const directory = dataDirectoryOf(config.dataDirectory, workingDirectory, environment);
   const problemAt = (what: string): FileProblem => document.problem(['dataDirectory'], what);
   // Relative to the configuration file, so that a folder with all of them can be moved.
   const folder = dirname(resolve(workingDirectory, file));
+  const directory = dataLocationOf(config.dataDirectory, folder, workingDirectory, environment);
   const absolute = (path: string): string => resolve(folder, expandPath(path, environment));
   const written = (path: string): string => outputPath(expandPath(path, environment), folder, directory.path);
   if (directory.problem !== undefined) throw new FileError([problemAt(directory.problem)]);
@@ -130,6 +135,9 @@ export function memberConfigOf(
     ...config,
     initialMembers,
     dataDirectory: directory.path,
+    expectedDataDirectory: directory.expected,
+    mayHaveDataElsewhere:
+      config.tls.certificate !== '' && isOfFormerInit(config.dataDirectory, config.memberId, folder),
     remoteTokens: absolute(config.remoteTokens),
     tls: tlsPathsOf(config.tls, absolute),
     administrators: config.auth.administrators,

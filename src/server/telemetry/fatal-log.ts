@@ -14,7 +14,7 @@ export function logFatal({ logger }: Log, error: unknown, dataDirectory: string)
   }
   if (error instanceof StorageError) {
     const { file, offset, kind } = error;
-    // Shows the full path: with a relative one, another working directory looks like an emptied data directory.
+    // The configuration may have only a relative path.
     const place = file === 'identity' ? `. The data directory is ${dataDirectory}.` : '';
     const message = place === '' ? error.message : error.message.replace(/\.?$/, () => place);
     logger.fatal({ file, offset, kind }, message);

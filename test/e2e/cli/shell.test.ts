@@ -95,16 +95,16 @@ it.each(['my files', "it's $HOME (1)"])('a shell can load the client.env of `ini
   expect(loaded.stdout).toBe(`${scratch.file(name)}/clients/operator/ca.crt\n`);
 });
 
-it('a member from the files of `init --enforce` accepts only the operator', async () => {
+it('a member from the files of `init` accepts only the operator', async () => {
   const [port, folder] = [await freePortRange(3), scratch.file('enforced')];
-  const { stdout } = await cli('init', '--enforce', '--members', `a=127.0.0.1:${port}`, '--directory', folder);
+  const { stdout } = await cli('init', '--members', `a=127.0.0.1:${port}`, '--directory', folder);
   const member = { id: 'a', client: port, peer: port + 1, http: port + 2, configuration: `${folder}/a/member.yaml` };
   const enforced = await planCluster({ processes: true, members: [member] });
   enforced.startAll();
   const asOperator = (line: string) => shell(`${/set -a.*set \+a/.exec(stdout)?.[0]}; $ROLLCALL --timeout 2m ${line}`);
   // A command ends at once while the member does not listen yet.
   await eventually(async () => expect(await asOperator('config set colour blue')).toMatchObject({ status: 0 }));
-  // TLS alone keeps an anonymous caller out. Only `--enforce` denies one that has a certificate but no role.
+  // TLS alone keeps an anonymous caller out. Only enforcement denies one that has a certificate but no role.
   await cli('certs', 'client', 'web', '--directory', folder);
   const own = `${folder}/clients/web`;
   for (const [flags, reason] of [

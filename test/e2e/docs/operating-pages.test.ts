@@ -43,6 +43,7 @@ const needsKubernetes = 'needs Kubernetes; no test runs it';
 followPages(standalone, {
   [installs]: release,
   'set -a; . rollcall-cluster/clients/operator/client.env; set +a\nrollcall status': release,
+  "rollcall certs client web --allow 'read": 'test/integration/server/production-cluster.test.ts runs it',
   'rollcall cluster recover': 'test/e2e/server/recover.test.ts reads this command from the page and runs it',
   'rollcall snapshot restore backup.rollcall --config': 'test/e2e/server/recover.test.ts does the same with this one',
   'rollcall serve --config b.yaml --join': 'test/e2e/server/recover-replaced.test.ts starts members with it',

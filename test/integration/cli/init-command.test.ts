@@ -152,6 +152,14 @@ describe('`certs member`', () => {
     expect(scratch.read('shared/d/keys.json')).toBe('{"keys":[]}');
   });
 
+  it('does not make the new member enforce permissions unless the others do', async () => {
+    const folder = scratch.file('open');
+    await cli('init', '--members', 'a=10.0.0.1', '--directory', folder);
+    scratch.write('open/a/member.yaml', scratch.read('open/a/member.yaml').replace('  enforce: true\n', ''));
+    await cli('certs', 'member', 'd=10.0.0.4', '--join', '10.0.0.1:7400', '--directory', folder);
+    expect(await loadConfig('d/member.yaml', folder)).toMatchObject({ alwaysEnforces: false });
+  });
+
   it("writes nothing if a member's file is not YAML", async () => {
     const directory = ['--directory', scratch.file('broken')];
     await cli('init', '--members', 'a=10.0.0.1', ...directory);

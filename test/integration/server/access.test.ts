@@ -1,18 +1,16 @@
 // Access control on a real member: no method and no credential grants more than the rules allow.
 import { renameSync, writeFileSync } from 'node:fs';
-import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
+import { Client, credentials } from '@grpc/grpc-js';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { allMethods, type Method } from '../../../src/registry/api/methods/all.ts';
+import { allMethods } from '../../../src/registry/api/methods/all.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import type { RegistrationOptions } from '../../../src/client/types.ts';
-import { rollcall } from '../../../src/gen/rollcall.js';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
-import { requests } from '../../kit/support/api/methods.ts';
+import { outcome } from '../../kit/support/api/outcome.ts';
 import { consulApi } from './consul-api.ts';
 
-const { v1 } = rollcall;
 const day = 86_400_000;
 const issuer = 'https://kubernetes.test';
 const { privateKey, publicKey } = await generateKeyPair('ES256');
@@ -81,51 +79,6 @@ beforeAll(async () => {
   // A member denies no request until it has caught up with the rules.
   await admin.listServices();
 });
-
-/** How a call ends: a status, or the error within the response of a watch. */
-async function outcome(
-  grpc: Client,
-  { name: method, path, shape }: Method,
-  token: string | undefined,
-): Promise<string> {
-  const metadata = new Metadata();
-  if (token !== undefined) metadata.set('authorization', `Bearer ${token}`);
-  const same = (bytes: Buffer): Buffer => bytes;
-  const request = Buffer.from(requests[method]);
-  const nameOf = (code: number): string => status[code] ?? String(code);
-  if (shape === 'unary') {
-    return new Promise((resolve) => {
-      grpc.makeUnaryRequest(path, same, same, request, metadata, (error) => {
-        resolve(error === null ? 'OK' : nameOf(error.code));
-      });
-    });
-  }
-  if (shape === 'server-stream') {
-    return new Promise((resolve) => {
-      const stream = grpc.makeServerStreamRequest(path, same, same, request, metadata);
-      stream.on('data', () => {
-        resolve('OK');
-        stream.cancel();
-      });
-      stream.on('error', (error: ServiceError) => resolve(nameOf(error.code)));
-    });
-  }
-  return new Promise((resolve) => {
-    const stream = grpc.makeBidiStreamRequest(path, same, same, metadata);
-    stream.on('data', (bytes: Buffer) => {
-      if (method === 'Follow') {
-        const { errorStatus, followId } = v1.FollowResponse.decode(bytes);
-        if (followId === 0) return;
-        // The second byte of a google.rpc.Status is its code.
-        resolve(nameOf(errorStatus[1] ?? 0));
-      }
-      resolve(method === 'Watch' ? v1.WatchResponse.decode(bytes).errorReason || 'OK' : 'OK');
-      stream.cancel();
-    });
-    stream.on('error', (error: ServiceError) => resolve(nameOf(error.code)));
-    stream.write(request);
-  });
-}
 
 describe('each method', () => {
   const methods = allMethods.map(({ name }) => name);

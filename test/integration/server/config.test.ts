@@ -59,7 +59,7 @@ describe('a minimal configuration', () => {
     });
   });
 
-  it('parses addresses, and resolves the directory against the working directory', () => {
+  it('parses addresses, and resolves the directory against the folder of the file', () => {
     expect(config.dataDirectory).toBe('/srv/data/a');
     expect(config.listen.http).toEqual({ host: '127.0.0.1', port: 7_412 });
     expect(config.initialMembers[1]).toEqual({
@@ -443,7 +443,7 @@ describe.each(samples)('cluster-configs/%s', (name) => {
   it('is accepted, without a warning', async () => {
     const config = await loadConfig(path, root);
     expect(config.warnings).toEqual([]);
-    expect(config.dataDirectory).toBe(join(root, '.rollcall', config.memberId));
+    expect(config.dataDirectory).toBe(join(root, path, '../.rollcall', config.memberId));
     const own = config.initialMembers.find(({ id }) => id === config.memberId);
     expect(own?.clientAddress).toBe(`127.0.0.1:${config.listen.client.port}`);
     expect(own?.peerAddress).toBe(`127.0.0.1:${config.listen.peer.port}`);

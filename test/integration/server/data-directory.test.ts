@@ -1,11 +1,12 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { memberConfigOf } from '../../../src/server/config/config.ts';
-import { dataDirectoryOf } from '../../../src/daemon/config/data-directory.ts';
+import { dataLocationOf, noteDataLocation } from '../../../src/server/config/data-location.ts';
+import { cli } from '../../kit/fixtures/run-cli.ts';
 import { Scratch } from '../../kit/fixtures/scratch.ts';
 
 const rest = `memberId: a
@@ -57,6 +58,49 @@ describe('the data directory', () => {
   });
 });
 
+describe('a relative data directory', () => {
+  const withData = (path: string): string => {
+    mkdirSync(path, { recursive: true });
+    writeFileSync(join(path, 'identity.json'), '{}');
+    return path;
+  };
+
+  it.each([
+    ['/srv/member', '/srv/member/data/a'],
+    ['/etc/rollcall', '/var/lib/rollcall/data/a'],
+    ['/etc/rollcall-2', '/etc/rollcall-2/data/a'],
+  ])('of a file in %s does not depend on the working directory', (folder, path) => {
+    const { dataDirectory } = memberConfigOf(`dataDirectory: data/a\n${rest}`, `${folder}/m.yaml`, '/elsewhere');
+    expect(dataDirectory).toBe(path);
+  });
+
+  it('is found below the working directory, and after that from anywhere', () => {
+    const scratch = new Scratch();
+    const from = (directory: string) => dataLocationOf('data/a', scratch.file('etc'), scratch.file(directory), {});
+    const found = { path: withData(scratch.file('former/data/a')), expected: scratch.file('etc/data/a') };
+    expect(from('former')).toEqual(found);
+    noteDataLocation(found.expected, found.path);
+    withData(scratch.file('other/data/a'));
+    expect([from('elsewhere'), from('other'), from('etc')]).toEqual([found, found, found]);
+  });
+
+  it('is rejected if both places have data', () => {
+    const scratch = new Scratch();
+    const [own, former] = ['etc', 'former'].map((name) => withData(scratch.file(`${name}/data`)));
+    const { problem } = dataLocationOf('data', scratch.file('etc'), scratch.file('former'), {});
+    expect(problem).toContain(`has data both in ${own} and in ${former}`);
+  });
+
+  it('of an earlier `rollcall init` never becomes a new cluster by itself', async () => {
+    const scratch = new Scratch();
+    await cli('init', '--members', 'a=127.0.0.1', '--directory', scratch.file('cluster'));
+    scratch.write('cluster/a/member.yaml', scratch.read('cluster/a/member.yaml').replace('data/a', '.rollcall/a'));
+    const { exitCode, stderr } = await cli('serve', '--config', scratch.file('cluster/a/member.yaml'));
+    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('start it once from there')]);
+    expect(existsSync(scratch.file('cluster/a/.rollcall'))).toBe(false);
+  });
+});
+
 it('a home directory is required only if the path starts with ~', () => {
   const homedir = vi.spyOn(os, 'homedir').mockImplementation(() => {
     throw new Error('uv_os_homedir returned ENOENT');
@@ -66,6 +110,6 @@ it('a home directory is required only if the path starts with ~', () => {
     homedir.mockRestore();
     syncBuiltinESMExports();
   });
-  expect(dataDirectoryOf('data', '/srv', {})).toEqual({ path: '/srv/data' });
-  expect(dataDirectoryOf('~/data', '/srv', {}).problem).toContain('names the variable HOME, which is not set');
+  expect(dataLocationOf('data', '/srv', '/srv', {})).toEqual({ path: '/srv/data' });
+  expect(dataLocationOf('~/data', '/srv', '/srv', {}).problem).toContain('names the variable HOME, which is not set');
 });

@@ -30,7 +30,11 @@ const members: MemberPlan[] = [];
 for (const member of planned) {
   const { id, port } = member;
   const configuration = join(await folder.addInitialMember(member, planned), 'member.yaml');
-  writeFileSync(configuration, readFileSync(configuration, 'utf8').replace('# web:', 'web:'));
+  // Without permissions, only TLS decides who may call.
+  writeFileSync(
+    configuration,
+    readFileSync(configuration, 'utf8').replace('# web:', 'web:').replace('enforce: true', ''),
+  );
   members.push({ id, client: port, peer: port + 1, http: port + 2, web: port + 3, configuration });
 }
 const cluster = await startCluster({ members });

@@ -24,8 +24,7 @@ const asOperator = ({ executable }: Cluster): string =>
 
 /** @param run Runs a script in the root directory of the machine `a`, at 10.0.0.1. */
 export async function deployWithSystemd(cluster: Cluster, run: (script: string) => Promise<string>): Promise<void> {
-  await cluster.sandbox.outputOf(`${asOperator(cluster)}${block('rollcall certs')}${block('rollcall role')}
-    rollcall role enforce on
+  await cluster.sandbox.outputOf(`${asOperator(cluster)}${block('rollcall certs')}
     cp -r credentials a/
     [ -x a/usr/bin/node ] || cp --remove-destination ${process.execPath} a/usr/local/bin/node`);
   await run(saving('import ', 'web.mjs') + saving('[Unit]', 'web.service') + block('sudo useradd'));
@@ -37,9 +36,7 @@ export async function deployWithSystemd(cluster: Cluster, run: (script: string) 
 export async function deployWithDocker(cluster: Cluster): Promise<void> {
   const { sandbox } = cluster;
   const docker = await buildImage(cluster);
-  await sandbox.outputOf(
-    docker + asOperator(cluster) + block('rollcall certs') + block('rollcall role') + block('sudo chown'),
-  );
+  await sandbox.outputOf(docker + asOperator(cluster) + block('rollcall certs') + block('sudo chown'));
   await expectServesUntilStopped(cluster, `${asOperator(cluster)}rollcall`, [dockerHost], async () => {
     expect(await sandbox.outputOf(`${docker}docker stop web; docker wait web`)).toBe('web\n0\n');
   });

@@ -12,7 +12,7 @@ describe('cluster-configs/joining/d.yaml', () => {
       ...a,
       memberId: 'd',
       remoteTokens: join(root, 'cluster-configs/joining/remote-tokens'),
-      dataDirectory: join(root, '.rollcall/d'),
+      dataDirectory: join(root, 'cluster-configs/joining/.rollcall/d'),
       initialMembers: [{ id: 'd', peerAddress: '127.0.0.1:7441', clientAddress: '127.0.0.1:7440' }],
       peerAddress: '127.0.0.1:7441',
       clientAddress: '127.0.0.1:7440',
