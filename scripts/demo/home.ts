@@ -18,9 +18,10 @@ const root = join(import.meta.dirname, '../..');
 const shippedConfigurations = join(root, 'cluster-configs/three-members');
 export const memberIds = ['a', 'b', 'c'] as const;
 
-/** `.rollcall/` of the repository, with the configurations that are shipped. */
+/** `.rollcall/` of the repository, with the ports of the configurations that are shipped. */
 export function defaultHome(): Home {
-  return homeIn(join(root, '.rollcall'), root, shippedConfigurations);
+  const plans = memberIds.map((id) => readPlan(join(shippedConfigurations, `${id}.yaml`)));
+  return homeIn(join(root, '.rollcall'), plans);
 }
 
 /**
@@ -29,13 +30,11 @@ export function defaultHome(): Home {
  */
 export async function homeAt(directory: string): Promise<Home> {
   const absolute = resolve(directory);
-  mkdirSync(absolute, { recursive: true });
   const copies = memberIds.map((id) => join(absolute, `${id}.yaml`));
   const plans = copies.every((file) => existsSync(file))
     ? copies.map(readPlan)
     : await planMembers(copies.length, true);
-  for (const plan of plans) writeFileSync(join(absolute, `${plan.id}.yaml`), configurationOf(plan, plans, absolute));
-  return homeIn(absolute, absolute, absolute);
+  return homeIn(absolute, plans);
 }
 
 /** Keeps each log of the run before as `<id>.previous.log`, so that the logs of this one begin empty. */
@@ -49,13 +48,15 @@ export function rotateLogs(home: Home): void {
   }
 }
 
-function homeIn(directory: string, workingDirectory: string, configurations: string): Home {
+function homeIn(directory: string, plans: readonly MemberPlan[]): Home {
+  mkdirSync(directory, { recursive: true });
+  for (const plan of plans) writeFileSync(join(directory, `${plan.id}.yaml`), configurationOf(plan, plans, directory));
   return {
     directory,
     logDirectory: join(directory, 'logs'),
-    workingDirectory,
+    workingDirectory: directory,
     recordFile: join(directory, 'show.json'),
-    plans: memberIds.map((id) => readPlan(join(configurations, `${id}.yaml`))),
+    plans: memberIds.map((id) => readPlan(join(directory, `${id}.yaml`))),
   };
 }
 
