@@ -163,3 +163,20 @@ func TestLogOmitsTheMessageOfTheParser(t *testing.T) {
 		Equal(t, strings.Contains(log.String(), strconv.ErrSyntax.Error()), false)
 	})
 }
+
+func TestSettingsStartFromTheCacheWhileANewClusterLacksThem(t *testing.T) {
+	config := Config{CacheDirectory: t.TempDir()}
+	scripted(t, config, func(_ *testing.T, n *Network, c *Client) { openView(n, c, "a=1") })
+	scripted(t, config, func(t *testing.T, n *Network, c *Client) {
+		result := startView(c)
+		call := n.Accept(pb.MethodWatchConfig)
+		Equal(t, Receive[pb.WatchConfigRequest](call).ClusterId, "one")
+		call.Send(batch(pb.ConfigBatchKind_CONFIG_BATCH_KIND_PROGRESS, 0))
+		n.Accept(pb.MethodListConfig).Respond(&pb.ListConfigResponse{Header: &pb.ResponseHeader{ClusterId: "two"}})
+		view, err := result()
+		Check(t, err)
+		Equal(t, view.Get(), "map[a:1]")
+		call.Send(batch(snapshot, 1, "b=2"))
+		Equal(t, view.Get(), "map[b:2]")
+	})
+}

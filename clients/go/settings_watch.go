@@ -1,6 +1,7 @@
 package rollcall
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -21,6 +22,7 @@ type settingsWatch struct {
 	client  *Client
 	prefix  string
 	failure atomic.Pointer[Error]
+	origin  string // The cluster of the cached settings, if there are any.
 
 	// Owned by run.
 	entries        map[string]*pb.ConfigEntry
@@ -39,8 +41,13 @@ func (w *settingsWatch) run(ctx context.Context) {
 	defer tasks.Wait()
 	starting, cancel := context.WithCancel(ctx)
 	w.entries, w.endProvisional = map[string]*pb.ConfigEntry{}, cancel
+	if cached := (&pb.ListConfigResponse{}); w.client.cache.Load(w.cacheKey(), cached) {
+		if len(cached.Entries) > 0 {
+			w.origin = cached.Header.GetClusterId()
+		}
+		tasks.Go(func() { w.offerCache(starting, cached) })
+	}
 	tasks.Go(func() { w.listStale(starting) })
-	tasks.Go(func() { w.loadCache(starting) })
 
 	for f := w.client.members.failover(); ; {
 		err := w.watch(ctx, f)
@@ -75,7 +82,7 @@ func (w *settingsWatch) watch(ctx context.Context, f *failover) *Error {
 		Prefix:         w.prefix,
 		Instance:       w.client.config.ID,
 		ResumeRevision: w.position.GetRevision(),
-		ClusterId:      w.position.GetClusterId(),
+		ClusterId:      cmp.Or(w.position.GetClusterId(), w.origin),
 	})
 	s.halfClose()
 	var batch []*pb.ConfigEntry
@@ -107,6 +114,10 @@ func (w *settingsWatch) apply(last *pb.WatchConfigResponse, batch []*pb.ConfigEn
 		clear(w.entries)
 		changed = true
 	case pb.ConfigBatchKind_CONFIG_BATCH_KIND_DELTA, pb.ConfigBatchKind_CONFIG_BATCH_KIND_PROGRESS:
+		// A new cluster sends only progress until it has settings that replace the cached ones.
+		if w.position == nil {
+			return
+		}
 	default:
 		return
 	}
@@ -149,12 +160,16 @@ func (w *settingsWatch) removeCachedSecrets() {
 	})
 }
 
+// isSetting rejects the keys that members hide only from a watch with an instance id.
+func isSetting(entry *pb.ConfigEntry) bool {
+	name := entry.Key[strings.LastIndexByte(entry.Key, '/')+1:]
+	return name != ".next" && name != ".schema" && !entry.Lock
+}
+
 func (w *settingsWatch) publish(entries []*pb.ConfigEntry) *Error {
 	values := make(map[string]string, len(entries))
 	for _, entry := range entries {
-		// Members hide these keys only from a watch with an instance id.
-		name := entry.Key[strings.LastIndexByte(entry.Key, '/')+1:]
-		if name != ".next" && name != ".schema" && !entry.Lock {
+		if isSetting(entry) {
 			values[strings.TrimPrefix(entry.Key, w.prefix)] = string(entry.Value)
 		}
 	}
@@ -174,10 +189,9 @@ func (w *settingsWatch) cacheKey() string {
 	return fmt.Sprintf("settings %q %q", w.client.config.Namespace, w.prefix)
 }
 
-func (w *settingsWatch) loadCache(ctx context.Context) {
-	cached := &pb.ListConfigResponse{}
-	if sleep(ctx, w.client.startDelay(cacheAfter)) && w.client.cache.Load(w.cacheKey(), cached) && w.offer(ctx, cached, true) {
-		w.client.log.Warn("no member responds; using cached settings, without secrets", "prefix", w.prefix)
+func (w *settingsWatch) offerCache(ctx context.Context, cached *pb.ListConfigResponse) {
+	if sleep(ctx, w.client.startDelay(cacheAfter)) && w.offer(ctx, cached, true) {
+		w.client.log.Warn("no member responds with settings; using cached settings, without secrets", "prefix", w.prefix)
 	}
 }
 
@@ -199,7 +213,10 @@ func (w *settingsWatch) listStale(ctx context.Context) {
 			}
 			list.Header, list.Entries = page.Header, append(list.Entries, page.Entries...)
 			if !page.More || len(page.Entries) == 0 {
-				w.offer(ctx, list, false)
+				// A new cluster without settings does not replace the cache.
+				if w.origin == "" || w.origin == list.Header.GetClusterId() || slices.ContainsFunc(list.Entries, isSetting) {
+					w.offer(ctx, list, false)
+				}
 				return nil
 			}
 			request.AfterKey = page.Entries[len(page.Entries)-1].Key

@@ -99,6 +99,25 @@ def test_a_start_uses_the_cache_then_a_stale_list_then_the_watch(
         until(lambda: settings.get() == {"a": "live"})
 
 
+def test_a_start_uses_the_cache_while_a_new_cluster_lacks_the_settings(
+    cluster: Cluster, pool: Executor, tmp_path: Path
+) -> None:
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        pending = pool.submit(lambda: client.settings("shop/"))
+        batch(cluster.take("Watch"), "SNAPSHOT", 5, a="cached")
+        pending.result()
+    limits.STALE_AFTER, limits.CACHE_AFTER = 0, TIMEOUT
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        pending = pool.submit(lambda: client.settings("shop/"))
+        call = cluster.take("Watch")
+        assert call.take().cluster_id == "one"
+        batch(call, "PROGRESS", 0)
+        cluster.take("List").respond(header=header(1, "two"))
+        assert pending.result().get() == {"a": "cached"}
+        batch(call, "SNAPSHOT", 2, b="new")
+        until(lambda: pending.result().get() == {"b": "new"})
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_the_cache_drops_a_new_secret_while_the_settings_are_invalid(
     cluster: Cluster, pool: Executor, tmp_path: Path, restarts: bool

@@ -4,11 +4,12 @@ import type { Clock } from '../../base/clock.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { ConfigEntry } from '../../client/config/config-types.ts';
+import type { ConfigChange } from '../../client/config/config-types.ts';
 import type { Lock } from '../../client/locks/lock-types.ts';
+import { restartLockOf } from '../../domain/settings/restart-lock.ts';
 import { type CliContext, clockOf, type PassedSignal, silentMs } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
-import { isSame, type Settings, settingsOf, variablesOf, writeSettings } from './run-settings.ts';
+import { isSame, savedSettings, type Settings, settingsOf, variablesOf, writeSettings } from './run-settings.ts';
 import { retryNotice, failureSummary } from '../output/retry-text.ts';
 
 /** Which settings the command of `rollcall run` gets, and how. */
@@ -53,6 +54,7 @@ export type Variables = Readonly<Record<string, string>>;
 /** Debounce delay, so that a burst of changes causes one restart. */
 const settleMs = 1_000;
 const retryMs = 1_000;
+const rejectedRetryMs = 10_000;
 
 /** Supplies a command with its initial settings and with later changes. */
 export class RunConfig {
@@ -62,13 +64,12 @@ export class RunConfig {
   readonly #namespace: string;
   readonly #output: CliContext['output'];
   readonly #closed = new AbortController();
-  readonly #changes: AsyncIterator<{
-    readonly entries: ReadonlyMap<string, ConfigEntry>;
-    readonly lacksSecrets?: boolean;
-  }>;
+  readonly #changes: AsyncIterator<ConfigChange>;
   /** The settings that the command has now. */
   #present: Settings = new Map();
   #latest: Settings = new Map();
+  /** The cluster that the latest settings come from. */
+  #clusterId = '';
   /** The settings that were tried last, even if they failed. */
   #tried: Settings = new Map();
   #wake: (() => void) | undefined;
@@ -114,7 +115,8 @@ export class RunConfig {
       if (this.#command === undefined) throw error;
       this.#command.report(`it keeps its settings until it may read them again: ${failureSummary(error)}`);
     };
-    const { prefix } = plan;
+    const { directory, prefix } = plan;
+    if (directory !== undefined) ({ clusterId: this.#clusterId, settings: this.#latest } = savedSettings(directory));
     this.#changes = client.config.watch({ namespace, prefix, allowStale: true, signal, onDenied, onInterrupted });
   }
 
@@ -148,9 +150,18 @@ export class RunConfig {
   async #read(): Promise<boolean> {
     const next = await this.#changes.next();
     if (next.done === true) return false;
+    const { entries, header, lacksSecrets } = next.value;
+    const { instance, prefix } = this.#plan;
     // Without its secrets, the command might fall back to a default password.
-    if (next.value.lacksSecrets) return this.#read();
-    this.#latest = settingsOf(next.value.entries.values(), this.#plan.prefix, this.#plan.instance);
+    if (lacksSecrets) return this.#read();
+    const settings = settingsOf(entries.values(), prefix, instance);
+    // The files of an earlier run may be the last copy.
+    if (settings.size === 0 && this.#latest.size > 0 && header.clusterId !== this.#clusterId) {
+      this.#output.message(`rollcall: the cluster is new, and has no settings under ${prefix}; keeping the last ones`);
+      return true;
+    }
+    this.#latest = settings;
+    this.#clusterId = header.clusterId;
     return true;
   }
 
@@ -208,18 +219,19 @@ export class RunConfig {
   /** Waits until no other instance of the service is restarting. */
   async #turn(command: Configured): Promise<Lock | undefined> {
     const { signal } = this.#closed;
-    const name = `restart/${this.#plan.service}`;
+    const name = restartLockOf(this.#plan.service);
+    let isReported = false;
     while (!signal.aborted) {
       try {
         return await this.#client.lock(name, { namespace: this.#namespace, reason: hostname(), signal });
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (signal.aborted) return undefined;
-        if (!error.retryable) {
-          command.report(`it restarts without waiting for other instances: ${failureSummary(error)}`);
-          return undefined;
+        if (!error.retryable && !isReported) {
+          isReported = true;
+          command.report(`it keeps its former settings until it gets the lock ${name}: ${failureSummary(error)}`);
         }
-        await pause(this.#clock, retryMs, signal);
+        await pause(this.#clock, error.retryable ? retryMs : rejectedRetryMs, signal);
       }
     }
     return undefined;
@@ -235,7 +247,7 @@ export class RunConfig {
     }
     if (directory !== undefined) {
       try {
-        writeSettings(directory, settings);
+        writeSettings(directory, settings, this.#clusterId);
       } catch (error) {
         // Some files may have changed already. At startup there are no previous settings to restore.
         if (this.#present.size > 0) this.#revert(this.#present);
@@ -251,7 +263,7 @@ export class RunConfig {
     const { directory } = this.#plan;
     this.#present = former;
     try {
-      if (directory !== undefined) writeSettings(directory, former);
+      if (directory !== undefined) writeSettings(directory, former, this.#clusterId);
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
     }

@@ -25,6 +25,13 @@ const useFiles = 'use --config-files for long or binary values';
 /** A manifest of the written files, so that the next start can remove the files of deleted keys. */
 const listName = '.rollcall-files.json';
 
+/** The content of that manifest. */
+interface Manifest {
+  /** The cluster that the settings come from. */
+  readonly clusterId: string;
+  readonly files: readonly string[];
+}
+
 /** @param instance The id of the instance that gets them. */
 export function settingsOf(entries: Iterable<ConfigEntry>, prefix: string, instance: string): Settings {
   const isSetting = (key: string): boolean => isSettingKey(key, prefix) && key !== prefix;
@@ -70,18 +77,20 @@ export function variablesOf(settings: Settings, reserved: readonly string[]): Re
  *
  * @throws CliError if a key cannot be a file, or if the directory cannot be written.
  */
-export function writeSettings(directory: string, settings: Settings): void {
+export function writeSettings(directory: string, settings: Settings, clusterId: string): void {
   checkNames([...settings.keys()], (name) => name);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const list = join(directory, listName);
-    if (!existsSync(list)) replaceFile(list, '[]');
+    const note = (files: Iterable<string>): void =>
+      replaceFile(list, JSON.stringify({ clusterId, files: [...files] } satisfies Manifest));
+    if (!existsSync(list)) note([]);
     // As on macOS by default, and in folders that it shares with containers.
     const ignoresCase = existsSync(join(directory, listName.toUpperCase()));
     if (ignoresCase) checkNames([...settings.keys()], (name) => name.normalize().toLowerCase());
-    const gone = listedIn(list).filter((name) => !settings.has(name));
+    const gone = manifestIn(directory).files.filter((name) => !settings.has(name));
     // Write the manifest first, so that a crash leaves no untracked files.
-    replaceFile(list, JSON.stringify([...new Set([...settings.keys(), ...gone])]));
+    note([...settings.keys(), ...gone]);
     for (const name of gone) remove(directory, name);
     for (const [name, value] of settings) {
       const file = join(directory, name);
@@ -89,12 +98,26 @@ export function writeSettings(directory: string, settings: Settings): void {
       mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
       replaceFile(file, value);
     }
-    replaceFile(list, JSON.stringify([...settings.keys()]));
+    note(settings.keys());
   } catch (error) {
     if (error instanceof CliError) throw error;
     const message = `the settings cannot be written: ${(error as Error).message}`;
     throw new CliError(exitCodes.usage, message, 'choose another directory', { field: 'config-files' });
   }
+}
+
+/** The settings that an earlier run has left in a directory, and their cluster. */
+export function savedSettings(directory: string): { readonly clusterId: string; readonly settings: Settings } {
+  const { clusterId, files } = manifestIn(directory);
+  const settings = new Map<string, Uint8Array>();
+  for (const name of files) {
+    try {
+      settings.set(name, readFileSync(join(directory, name)));
+    } catch {
+      // The manifest is written first, so a crash may have left a name without its file.
+    }
+  }
+  return { clusterId, settings };
 }
 
 /** @param fileOf Equal for two names that the file system treats as one. */
@@ -119,15 +142,15 @@ function directoriesOf(name: string): string[] {
   return parts.map((_, i) => parts.slice(0, parts.length - i).join('/'));
 }
 
-function listedIn(list: string): string[] {
-  if (!existsSync(list)) return [];
+function manifestIn(directory: string): Manifest {
   try {
-    const names: unknown = JSON.parse(readFileSync(list, 'utf8'));
-    if (!Array.isArray(names)) return [];
-    return names.filter((name: unknown): name is string => typeof name === 'string' && isFileName(name));
+    const read = JSON.parse(readFileSync(join(directory, listName), 'utf8')) as Manifest | string[];
+    // Version 0.3.0 wrote only the names.
+    const { clusterId, files } = Array.isArray(read) ? { clusterId: '', files: read } : read;
+    return { clusterId, files: files.filter(isFileName) };
   } catch {
-    // Ignore a manifest that this program did not write.
-    return [];
+    // There is no manifest, or this program did not write it.
+    return { clusterId: '', files: [] };
   }
 }
 

@@ -273,9 +273,9 @@ export class ConfigOrders {
     const { namespace = defaultNamespace, prefix = '' } = this.#scoped(keys);
     const query = { namespace, prefix };
     return withStaleStart({
-      watch: (ended) => {
+      watch: (ended, clusterId) => {
         const { signal } = linkSignals(options.signal, ended);
-        return this.#watches.open(watchedKeys(query), { ...options, signal });
+        return this.#watches.open(watchedKeys(query), { ...options, clusterId, signal });
       },
       listStale: (signal) => this.list({ consistency: 'stale', signal, ...query }),
       cache: this.#cache?.file('settings', query),

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { isSettingKey } from '../../domain/settings/releases.ts';
 import { releasedKeyOf } from '../../domain/settings/special-keys.ts';
 import type { CacheFile } from '../cache-files.ts';
 import { pause } from '../connection/backoff.ts';
@@ -15,7 +16,8 @@ interface CachedSettings {
 }
 
 interface StaleStartOptions {
-  readonly watch: (signal: AbortSignal) => AsyncGenerator<ConfigChange, void>;
+  /** `clusterId` is that of the cached settings, if there are any. */
+  readonly watch: (signal: AbortSignal, clusterId: string | undefined) => AsyncGenerator<ConfigChange, void>;
   readonly listStale: (signal: AbortSignal) => Promise<ConfigListed>;
   readonly cache: CacheFile<CachedSettings> | undefined;
   /** Whether the consumer has accepted the last step. If given, only such steps are cached. */
@@ -33,13 +35,15 @@ interface StaleStartOptions {
  */
 export async function* withStaleStart(options: StaleStartOptions): AsyncGenerator<ConfigChange, void> {
   const [ended, started] = [new AbortController(), new AbortController()];
-  const watch = options.watch(ended.signal);
+  const saved = options.cache?.read({ isQuiet: true })?.value;
+  const origin = saved && saved.entries.length + saved.secrets.length > 0 ? saved.header.clusterId : undefined;
+  const watch = options.watch(ended.signal, origin);
   const first = watch.next();
   const stopWaiting = (): void => started.abort();
   first.then(stopWaiting, stopWaiting);
   try {
     let before: ConfigChange | undefined;
-    for await (const step of provisionalSteps(options, started.signal)) yield (before = following(before, step));
+    for await (const step of provisionalSteps(options, origin, started.signal)) yield (before = following(before, step));
     for (let next = await first; next.done !== true; next = await watch.next()) {
       // First, since the consumer may reject this step, or end the process.
       if (next.value.changed.some(({ secret }) => secret)) await removeSecrets(options.cache, next.value);
@@ -57,16 +61,20 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
   }
 }
 
-async function* provisionalSteps(options: StaleStartOptions, started: AbortSignal): AsyncGenerator<ConfigChange, void> {
+async function* provisionalSteps(options: StaleStartOptions, origin: string | undefined, started: AbortSignal): AsyncGenerator<ConfigChange, void> {
   const { cacheAfterMs, staleAfterMs } = clientLimits;
   await pause(options.clock, staleAfterMs, started);
   if (started.aborted) return;
   const listing = staleList(options, started);
   const early = await Promise.race([listing, pause(options.clock, cacheAfterMs - staleAfterMs, started)]);
-  const cached = early || started.aborted ? undefined : fromCache(options);
+  const isUnwritten = ({ entries, header }: ConfigListed): boolean =>
+    origin !== undefined && header.clusterId !== origin && !entries.some(({ key }) => isSettingKey(key, ''));
+  const isUseful = early && !isUnwritten(early);
+  const why = early ? 'the cluster is new, and lacks these settings' : 'no member responds';
+  const cached = isUseful || started.aborted ? undefined : fromCache(options, why);
   if (cached !== undefined) yield cached;
   const listed = await listing;
-  if (listed === undefined) return;
+  if (listed === undefined || isUnwritten(listed)) return;
   const { clusterId, revision } = listed.header;
   if (cached?.header.clusterId !== clusterId || revision >= cached.header.revision) yield stepOf(listed, 'stale');
 }
@@ -130,12 +138,12 @@ async function removeSecrets(cache: StaleStartOptions['cache'], step: ConfigChan
   });
 }
 
-function fromCache({ cache, warn }: StaleStartOptions): ConfigChange | undefined {
+function fromCache({ cache, warn }: StaleStartOptions, why: string): ConfigChange | undefined {
   const found = cache?.read();
   if (found === undefined) return undefined;
   const { entries, header, secrets } = found.value;
   const lacking = secrets.length === 0 ? '' : `, without the secrets ${secrets.join(', ')}`;
-  warn(`no member responds; the cache has the settings of ${Math.round(found.ageMs / 1_000)} s ago${lacking}`);
+  warn(`${why}; the cache has the settings of ${Math.round(found.ageMs / 1_000)} s ago${lacking}`);
   const listed: ConfigListed = {
     header: { ...header, consistency: 'stale', ageMs: header.ageMs + found.ageMs },
     entries: entries.map((entry) => {

@@ -41,6 +41,8 @@ export interface WatchedTable<Entry extends TableEntry> {
 export interface FollowOptions extends Pick<WatchConfigOptions, 'onDenied' | 'onInterrupted' | 'signal'> {
   /** Receives the age of each response, even if nothing changed. */
   readonly onHeard?: (ageMs: number) => void;
+  /** The cluster that the caller has cached entries from. */
+  readonly clusterId?: string | undefined;
 }
 
 /** ConfigChange, generalised to any table. */
@@ -56,6 +58,8 @@ interface Watch<Entry extends TableEntry> extends FollowOptions {
   readonly entries: Map<string, Entry>;
   revision: number;
   clusterId: string;
+  /** The first snapshot has arrived. */
+  hasBegun?: boolean;
   /** `onDenied` was called since the last response. */
   isDenied?: boolean;
 }
@@ -83,7 +87,7 @@ export class TableWatches {
 
   async *open<Entry extends TableEntry>(
     table: WatchedTable<Entry>,
-    { signal, ...options }: FollowOptions,
+    { clusterId = '', signal, ...options }: FollowOptions,
   ): AsyncGenerator<TableChange<Entry>, void> {
     const { configWatchesMax: max } = clientLimits;
     if (this.#open >= max) {
@@ -100,7 +104,7 @@ export class TableWatches {
     for (const each of signals) each.addEventListener('abort', end);
     if (signals.some(({ aborted }) => aborted)) end();
     try {
-      yield* this.#follow({ ...options, table, ended: ended.signal, entries: new Map(), revision: 0, clusterId: '' });
+      yield* this.#follow({ ...options, table, ended: ended.signal, entries: new Map(), revision: 0, clusterId });
     } finally {
       end();
       for (const each of signals) each.removeEventListener('abort', end);
@@ -148,9 +152,13 @@ export class TableWatches {
       if (more) continue;
       const isReset = kind === kinds.CONFIG_BATCH_KIND_RESET;
       const isWhole = isReset || kind === kinds.CONFIG_BATCH_KIND_SNAPSHOT;
-      // A cluster without any change has revision 0.
-      const isFirst = watch.clusterId === '';
-      const changed = isWhole ? replaced(watch, parts, toRevision) : parts.map((entry) => withCreation(watch, entry));
+      const isFirst = !watch.hasBegun;
+      // A new cluster sends only progress until it has something to replace the cached entries.
+      if (isFirst && !isWhole) continue;
+      watch.hasBegun = true;
+      const changed = isWhole
+        ? replaced(watch, parts, { revision: toRevision, clusterId: header?.clusterId ?? '' })
+        : parts.map((entry) => withCreation(watch, entry));
       for (const entry of changed) {
         if (entry.deleted) watch.entries.delete(idOf(entry));
         else watch.entries.set(idOf(entry), entry);
@@ -174,9 +182,9 @@ function withCreation<Entry extends TableEntry>({ entries, table }: Watch<Entry>
 
 /** Diffs a full snapshot against the known entries. */
 function replaced<Entry extends TableEntry>(
-  { entries: known, table: { idOf } }: Watch<Entry>,
+  { clusterId: former, entries: known, table: { idOf } }: Watch<Entry>,
   parts: readonly Entry[],
-  revision: number,
+  { clusterId, revision }: Pick<Watch<Entry>, 'clusterId' | 'revision'>,
 ): Entry[] {
   // Entries that changed during the snapshot come later, so the last one wins.
   const last = new Map(parts.map((entry) => [idOf(entry), entry]));
@@ -185,7 +193,8 @@ function replaced<Entry extends TableEntry>(
   const deletions = gone.map((entry) => ({ ...entry, deleted: true, modifyRevision: revision }));
   const isNew = (entry: Entry): boolean => {
     const before = known.get(idOf(entry));
-    return before?.modifyRevision !== entry.modifyRevision || before.version !== entry.version;
+    // Every cluster counts from 1, so equal numbers of two clusters say nothing.
+    return clusterId !== former || before?.modifyRevision !== entry.modifyRevision || before.version !== entry.version;
   };
   return [...deletions, ...present.filter(isNew)];
 }

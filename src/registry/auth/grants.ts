@@ -1,5 +1,6 @@
 import type { RecordKind, Role, Rule, Verb } from '../../core/state-machine/tables/access-table.ts';
 import { allRoles } from '../../domain/security/role-rules.ts';
+import { restartedServiceOf } from '../../domain/settings/restart-lock.ts';
 import type { Grantee } from './identity.ts';
 
 /** Covers every name. */
@@ -29,9 +30,13 @@ export class Grants {
   }
 
   may(who: Grantee, verb: Verb, target: string, kind: RecordKind): boolean {
-    return this.#of(who).some(
+    const isGranted = this.#of(who).some(
       (rule) => isForEverything(rule) || (allows(rule, verb, kind) && covers(rule.name, target)),
     );
+    if (isGranted || kind !== 'lock' || verb !== 'configure') return isGranted;
+    // Without this lock, the instances of a service could not take turns to restart.
+    const service = restartedServiceOf(target);
+    return service !== undefined && this.may(who, 'register', service, 'service');
   }
 
   /** Whether the caller has this verb for any record; without a verb: any rule. */

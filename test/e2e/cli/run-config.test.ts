@@ -178,12 +178,26 @@ describe('rollcall run --with-config', () => {
     expect([existsSync(`${directory}/old`), each.running]).toEqual([false, true]);
   });
 
+  it('keeps the files of an earlier run until a new cluster has its settings', async () => {
+    const service = newService();
+    const directory = scratch.file('last-copy');
+    writeSettings(directory, new Map([['old', Buffer.from('last copy')]]), 'f'.repeat(32));
+    const each = run(service, ['--with-config', service, '--config-files', directory]);
+    await each.says('rollcall: registered');
+    expect(each.stderr).toContain('keeping the last ones');
+    expect(scratch.read('last-copy/old')).toBe('last copy');
+    await client.config.put(`${service}/new`, '1');
+    await until(() => existsSync(`${directory}/new`), 'the new file');
+    await client.config.delete(`${service}/new`);
+    await until(() => readdirSync(directory).join() === '.rollcall-files.json', 'the removal of both');
+  });
+
   it('removes files of keys that were deleted while no command ran', () => {
     const directory = scratch.file('kept');
     const settings = (...names: readonly string[]) => new Map(names.map((name) => [name, Buffer.from(name)]));
-    writeSettings(directory, settings('a', 'db/url', 'x/y/z'));
+    writeSettings(directory, settings('a', 'db/url', 'x/y/z'), 'c');
     writeFileSync(`${directory}/own`, '');
-    writeSettings(directory, settings('db', 'x/w'));
+    writeSettings(directory, settings('db', 'x/w'), 'c');
     const files = readdirSync(directory, { recursive: true }).map(String).sort();
     expect(files).toEqual(['.rollcall-files.json', 'db', 'own', 'x', 'x/w']);
   });
@@ -191,11 +205,11 @@ describe('rollcall run --with-config', () => {
   it('rejects keys that differ only in case, if the directory ignores it', () => {
     const directory = scratch.file('case');
     const settings = (...names: readonly string[]) => new Map(names.map((name) => [name, Buffer.from(name)]));
-    writeSettings(directory, settings('a', 'A'));
+    writeSettings(directory, settings('a', 'A'), 'c');
     // Such a directory finds the manifest under this name too.
     writeFileSync(`${directory}/.ROLLCALL-FILES.JSON`, '');
-    expect(() => writeSettings(directory, settings('url', 'URL'))).toThrow('the key url and URL would be one file');
-    expect(() => writeSettings(directory, settings('DB', 'db/url'))).toThrow('needs a directory, but DB is a file');
+    expect(() => writeSettings(directory, settings('url', 'URL'), 'c')).toThrow('the key url and URL would be one file');
+    expect(() => writeSettings(directory, settings('DB', 'db/url'), 'c')).toThrow('needs a directory, but DB is a file');
     expect(['a', 'A', 'url'].map((name) => existsSync(`${directory}/${name}`))).toEqual([true, true, false]);
   });
 

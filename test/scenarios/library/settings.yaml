@@ -1,4 +1,4 @@
-description: Settings follow a release, start from the cache without secrets, and follow a new cluster.
+description: Settings follow a release, start from the cache without secrets, and follow a new cluster once it has some.
 callers: library-http
 steps:
   - rollcall: config set shop/color red
@@ -14,5 +14,8 @@ steps:
   - callers: { restart: all }
   - driver: { op: settings, args: { prefix: shop/ }, result: { values: { color: red, password: null } } }
   - members: { start: a }
+  - driver: { op: close }
+  - callers: { restart: all }
+  - driver: { op: settings, args: { prefix: shop/ }, result: { values: { color: red } } }
   - rollcall: config set shop/size large
   - event: { match: { event: settings, values: { size: large, color: null } } }

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterable
+from pathlib import Path
 
 from . import _limits as limits
 from . import _wire as wire
@@ -16,10 +17,25 @@ _WATCH = Method("/rollcall.v1.Config/Watch", wire.WatchConfigRequest, wire.Watch
 _LIST = Method("/rollcall.v1.Config/List", wire.ListConfigRequest, wire.ListConfigResponse)
 
 
-class ConfigWatch:
-    """Sets `changed` after new values or a rejection. Values are provisional until `live`."""
+def cache_path(engine: Engine, prefix: str) -> Path | None:
+    return engine.cache.path("settings", engine.config.namespace, prefix)
 
-    def __init__(self, engine: Engine, prefix: str) -> None:
+
+def origin_of(kept: wire.ListConfigResponse | None) -> str:
+    return kept.header.cluster_id if kept is not None and kept.entries else ""
+
+
+def _is_setting(entry: wire.ConfigEntry) -> bool:
+    return entry.key.rpartition("/")[2] not in (".next", ".schema") and not entry.lock
+
+
+class ConfigWatch:
+    """Sets `changed` after new values or a rejection. Values are provisional until `live`.
+
+    `origin` is the cluster of the settings that the program has. A new cluster does not replace them by nothing.
+    """
+
+    def __init__(self, engine: Engine, prefix: str, origin: str) -> None:
         self.changed = asyncio.Event()
         self.live = False
         self.rejection: RollcallError | None = None
@@ -27,9 +43,9 @@ class ConfigWatch:
         self._engine = engine
         self._prefix = prefix
         self._request = wire.WatchConfigRequest(
-            namespace=engine.config.namespace, prefix=prefix, instance=engine.config.id
+            namespace=engine.config.namespace, prefix=prefix, instance=engine.config.id, cluster_id=origin
         )
-        self.path = engine.cache.path("settings", engine.config.namespace, prefix)
+        self.path = cache_path(engine, prefix)
         self._entries: dict[str, wire.ConfigEntry] = {}
         self._has_new_secrets = False
 
@@ -37,7 +53,7 @@ class ConfigWatch:
         return {
             key.removeprefix(self._prefix): entry.value.decode(errors="replace")
             for key, entry in self._entries.items()
-            if key.rpartition("/")[2] not in (".next", ".schema") and not entry.lock
+            if _is_setting(entry)
         }
 
     async def run(self) -> None:
@@ -53,14 +69,13 @@ class ConfigWatch:
                     self.changed.set()
                 await asyncio.sleep(self.retries.failed(stream.connection, error))
 
-    async def fall_back(self) -> None:
+    async def fall_back(self, cached: wire.ListConfigResponse | None) -> None:
         config = self._engine.config
         await asyncio.sleep(config.start_delay(limits.STALE_AFTER))
         if self.live:
             return
-        listing = asyncio.create_task(self._list_stale())
+        listing = asyncio.create_task(self._list_stale(cached))
         try:
-            cached = await self._engine.cache.read(self.path, wire.ListConfigResponse)
             await asyncio.wait([listing], timeout=config.start_delay(limits.CACHE_AFTER - limits.STALE_AFTER))
             if cached is not None and not listing.done() and not self.live:
                 log.warning("no member responds; using the cached settings of %r, without secrets", self._prefix)
@@ -75,7 +90,7 @@ class ConfigWatch:
             self._entries = {entry.key: entry for entry in listed.entries}
             self.changed.set()
 
-    async def _list_stale(self) -> wire.ListConfigResponse | None:
+    async def _list_stale(self, cached: wire.ListConfigResponse | None) -> wire.ListConfigResponse | None:
         request = wire.ListConfigRequest(
             namespace=self._request.namespace, prefix=self._prefix, consistency=wire.CONSISTENCY_STALE
         )
@@ -89,7 +104,11 @@ class ConfigWatch:
                 break  # The watch reports it.
             listed.MergeFrom(page)
             if not page.more or not page.entries:
-                return listed
+                is_new = self._request.cluster_id not in ("", page.header.cluster_id)
+                if self.live or not is_new or any(map(_is_setting, listed.entries)):
+                    return listed
+                log.warning("the cluster is new and lacks %r; using the cached settings, without secrets", self._prefix)
+                return cached
             request.after_key, request.min_revision = page.entries[-1].key, page.header.revision
         return None
 

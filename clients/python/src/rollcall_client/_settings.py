@@ -7,8 +7,9 @@ from contextlib import suppress
 from typing import Self
 
 from . import _limits as limits
+from . import _wire as wire
 from ._config import text
-from ._config_watch import ConfigWatch
+from ._config_watch import ConfigWatch, cache_path, origin_of
 from ._engine import Core, Engine
 from ._errors import ClosedError, RollcallError, invalid, timed_out
 from ._runtime import log, wait
@@ -37,6 +38,7 @@ class Settings[T]:
         self._engine = core.engine()
         self._tasks: list[asyncio.Task[None]] = []
         self._raw: dict[str, str] | None = None
+        self._origin = ""
         self._failure: Exception | None = None
         self._started = asyncio.Event()
         self._current = asyncio.Event()
@@ -60,8 +62,10 @@ class Settings[T]:
         self.close()
 
     async def _start(self) -> None:
+        cached = await self._engine.cache.read(cache_path(self._engine, self._prefix), wire.ListConfigResponse)
+        self._origin = origin_of(cached)
         watch = self._follow()
-        self._tasks.append(self._engine.spawn(watch.fall_back()))
+        self._tasks.append(self._engine.spawn(watch.fall_back(cached)))
         await wait(self._started, self._engine.config.timeout)
         if self._raw is None:
             if self._started.is_set() and self._failure:
@@ -76,7 +80,7 @@ class Settings[T]:
         engine.soon(self._follow)
 
     def _follow(self) -> ConfigWatch:
-        watch = ConfigWatch(self._engine, self._prefix)
+        watch = ConfigWatch(self._engine, self._prefix, self._origin)
         self._tasks = [self._engine.spawn(watch.run()), self._engine.spawn(self._publish(watch))]
         return watch
 
@@ -113,6 +117,7 @@ class Settings[T]:
         self._current.set()
         self._started.set()
         if live:
+            self._origin = snapshot.header.cluster_id if raw else ""  # For the watch of a forked child.
             self._engine.cache.write(watch.path, snapshot)
         if is_change:
             await asyncio.to_thread(self._on_change, self._value)

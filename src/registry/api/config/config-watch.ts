@@ -8,7 +8,8 @@ import {
   deletedKey,
 } from '../../../core/state-machine/tables/config-table.ts';
 import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
-import type { TableChange, TableReader } from '../../../core/state-machine/tables/table.ts';
+import { recordsWith, type TableChange, type TableReader } from '../../../core/state-machine/tables/table.ts';
+import { isSettingKey } from '../../../domain/settings/releases.ts';
 import type { WatchConfigRequest } from './config-types.ts';
 import type { WatchedTable } from './table-watch-hub.ts';
 
@@ -26,6 +27,7 @@ export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedT
     target: `${namespace}/${prefix}*`,
     fromRecord: configKeyOf,
     fromChange: (change, table) => changedKey(table, namespace, change),
+    isUnwritten: (table) => !hasSetting(table, namespace, prefix),
     bytesOf: entryBytes,
   };
 }
@@ -33,6 +35,14 @@ export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedT
 /** An upper bound on an entry's size in a response. */
 export function entryBytes({ key, value }: Pick<ConfigKey, 'key' | 'value'>): number {
   return Buffer.byteLength(key) + value.length + entryBytesMax;
+}
+
+/** A schema, which is usually written first, does not count, unless the watch is for just that key. */
+function hasSetting(table: TableReader, namespace: string, prefix: string): boolean {
+  for (const { id } of recordsWith(table, configScope(namespace), prefix, '')) {
+    if (id === prefix || isSettingKey(id, prefix)) return true;
+  }
+  return false;
 }
 
 /** A change as an entry, with all that is known of this version. */

@@ -39,6 +39,8 @@ export interface WatchedTable<Entry> {
   readonly fromChange: (change: TableChange, table: TableReader) => Entry | undefined;
   /** An entry combines several current records, so a batch is consistent only at the current revision. */
   readonly isDerived?: boolean;
+  /** Whether there is nothing yet that may replace what a client has from another cluster. Default: never. */
+  readonly isUnwritten?: (table: TableReader) => boolean;
   /** An upper bound on an entry's size in a response. */
   readonly bytesOf: (entry: Entry) => number;
 }
@@ -94,18 +96,30 @@ export class TableWatchHub {
     try {
       await untilFresh(replica, { consistency: 'linearizable', minRevision: 0 });
       access.check(method, caller, () => [target]);
+      const isForeign = isForeignCluster(replica, clusterId);
+      const assertCurrent = (isDue: boolean): void => {
+        replica.assertServing();
+        evicted.signal.throwIfAborted();
+        if (isDue && replica.ageMs() > configWatchAgeMsMax) throw cutOff();
+      };
+      // The client may have the last copy. Progress at its own position lets it keep that, also at another member.
+      for (let isDue = true; isForeign && records.isUnwritten(); isDue = await records.changeOrTime(signal)) {
+        if (signal.aborted) return;
+        assertCurrent(isDue);
+        if (!isDue) continue;
+        const { header, ...progress } = records.batch('progress', []);
+        yield { ...progress, header: { ...header, clusterId, revision: resumeRevision }, toRevision: resumeRevision };
+      }
       const isKnown =
         resumeRevision > 0 &&
-        !isForeignCluster(replica, clusterId) &&
+        !isForeign &&
         resumeRevision <= replica.state.position.revision &&
         // The caller may not have seen everything before.
         resumeRevision >= access.withdrawnAt;
       if (isKnown) records.revision = resumeRevision;
       else yield* records.all(resumeRevision === 0 ? 'snapshot' : 'reset');
       for (let isDue = isKnown; !signal.aborted; isDue = await records.changeOrTime(signal)) {
-        replica.assertServing();
-        evicted.signal.throwIfAborted();
-        if (isDue && replica.ageMs() > configWatchAgeMsMax) throw cutOff();
+        assertCurrent(isDue);
         const changes = records.changes();
         const isTorn = watched.isDerived === true && records.revision < replica.state.position.revision;
         if (changes === 'forgotten' || isTorn) yield* records.all('reset');
@@ -131,6 +145,14 @@ class WatchedRecords<Entry> {
   constructor(parts: TableWatchParts, watched: WatchedTable<Entry>) {
     this.#parts = parts;
     this.#watched = watched;
+  }
+
+  /** Advances to the current revision without reading the changes. */
+  isUnwritten(): boolean {
+    const { state } = this.#parts.replica;
+    this.#waiting.abort();
+    this.revision = state.position.revision;
+    return this.#watched.isUnwritten?.(state.table(this.#watched.table)) === true;
   }
 
   /** Yields all records, one part per turn. Each part starts with any changes to the records already sent. */

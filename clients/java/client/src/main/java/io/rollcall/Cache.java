@@ -64,24 +64,22 @@ final class Cache {
 
   /** Takes the file of the second request if the first has none. */
   <T> void read(Message request, Message second, Parser<T> parser, Consumer<T> consumer) {
-    if (directory == null) {
-      return;
-    }
-    loop.offload(
-        () ->
-            readNow(Files.exists(fileOf(request)) ? request : second, parser)
-                .ifPresent(response -> loop.execute(() -> consumer.accept(response))));
+    find(request, second, parser, found -> found.ifPresent(consumer));
   }
 
   /** Like {@link #read}, but also calls the consumer if there is no valid file. */
   <T> void find(Message request, Parser<T> parser, Consumer<Optional<T>> consumer) {
+    find(request, request, parser, consumer);
+  }
+
+  <T> void find(Message request, Message second, Parser<T> parser, Consumer<Optional<T>> consumer) {
     if (directory == null) {
       consumer.accept(Optional.empty());
       return;
     }
     loop.offload(
         () -> {
-          Optional<T> found = readNow(request, parser);
+          Optional<T> found = readNow(Files.exists(fileOf(request)) ? request : second, parser);
           loop.execute(() -> consumer.accept(found));
         });
   }

@@ -6,6 +6,7 @@ import io.rollcall.v1.ConfigEntry;
 import io.rollcall.v1.ListConfigResponse;
 import io.rollcall.v1.WatchConfigRequest;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -29,9 +30,9 @@ final class SettingsCache {
             : List.of(request, request.toBuilder().setInstance(ANY_INSTANCE).build());
   }
 
-  /** Passes a valid file to the consumer, on the loop. */
-  void read(Consumer<ListConfigResponse> consumer) {
-    cache.read(files.getFirst(), files.getLast(), ListConfigResponse.parser(), consumer);
+  /** Passes the file to the consumer, on the loop. */
+  void find(Consumer<Optional<ListConfigResponse>> consumer) {
+    cache.find(files.getFirst(), files.getLast(), ListConfigResponse.parser(), consumer);
   }
 
   void save(ListConfigResponse latest) {

@@ -20,6 +20,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 
@@ -57,6 +58,17 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
   }
 
   void start() {
+    cache.find(this::startWith);
+  }
+
+  private void startWith(Optional<ListConfigResponse> saved) {
+    if (started.isDone()) {
+      return;
+    }
+    // A new cluster then sends only progress, until it has settings that replace the cached ones.
+    saved
+        .filter(list -> list.getEntriesCount() > 0)
+        .ifPresent(list -> position = list.getHeader().toBuilder().clearRevision().build());
     context.members().returnListeners().add(reconnect);
     connect();
     loop.unlessDone(
@@ -64,7 +76,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     loop.unlessDone(
         started,
         Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2),
-        () -> cache.read(this::cached));
+        () -> saved.ifPresent(this::cached));
   }
 
   void stop() {
@@ -161,19 +173,30 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
           listed.setHeader(page.getHeader()).addAllEntries(page.getEntriesList());
           if (page.getMore()) {
             listStale(listed, page.getEntries(page.getEntriesCount() - 1).getKey());
-          } else if (provisional == null
-              || !provisional.getClusterId().equals(page.getHeader().getClusterId())
-              || provisional.getRevision() <= page.getHeader().getRevision()) {
+          } else if (isBetter(listed.build())) {
             offer(listed.build());
           }
         });
+  }
+
+  /** Neither an older list nor that of a new cluster without settings replaces the cache. */
+  private boolean isBetter(ListConfigResponse listed) {
+    ResponseHeader header = listed.getHeader();
+    if (!position.getClusterId().isEmpty()
+        && !position.getClusterId().equals(header.getClusterId())) {
+      return !valuesOf(listed.getEntriesList()).isEmpty();
+    }
+    return provisional == null
+        || !provisional.getClusterId().equals(header.getClusterId())
+        || provisional.getRevision() <= header.getRevision();
   }
 
   private void cached(ListConfigResponse cached) {
     if (provisional == null && !started.isDone()) {
       Loop.LOG.log(
           Level.WARNING,
-          "no member responds; using the cached settings, without secrets: " + request.getPrefix());
+          "no member responds with settings; using the cached ones, without secrets: "
+              + request.getPrefix());
       offer(cached);
     }
   }

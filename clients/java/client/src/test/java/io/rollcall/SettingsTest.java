@@ -200,6 +200,25 @@ class SettingsTest extends ClientFixture {
     assertEquals(Map.of("a", "1"), restartFromCache("me"));
   }
 
+  @Test
+  void startsFromTheCacheWhileANewClusterLacksTheSettings() {
+    restart(builder.cacheDirectory(directory));
+    open(Function.identity(), entry("a", "1"));
+    restart(builder);
+    var settings = background(() -> client.settings("shop/"));
+    var request = accept();
+    assertEquals(List.of(0L, "a"), List.of(request.getResumeRevision(), request.getClusterId()));
+    stream.send(snapshot(0).setKind(ConfigBatchKind.CONFIG_BATCH_KIND_PROGRESS).build());
+    clock.advance(2_000);
+    var listed = ListConfigResponse.newBuilder();
+    listed.getHeaderBuilder().setClusterId("new");
+    member.next(ConfigGrpc.getListMethod()).send(listed.build());
+    clock.advance(1_000);
+    assertEquals(Map.of("a", "1"), result(settings).get());
+    stream.send(snapshot(1, entry("b", "2")).build());
+    eventually(() -> result(settings).get().equals(Map.of("b", "2")));
+  }
+
   private Map<String, String> restartFromCache(String id) {
     restart(builder.id(id));
     var settings = background(() -> client.settings("shop/"));
