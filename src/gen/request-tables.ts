@@ -816,17 +816,18 @@ export function requestTables(max: CountsMax) {
   } as const;
   const GetConfigRequest = {
     name: 'GetConfigRequest',
-    blank: () => ({ namespace: '', key: '', consistency: 0, min_revision: 0 }),
+    blank: () => ({ namespace: '', key: '', consistency: 0, min_revision: 0, allow_withheld: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
       consistency: { number: 3, type: 'enum', names: Consistency },
       min_revision: { number: 4, type: 'uint64' },
+      allow_withheld: { number: 5, type: 'bool' },
     },
   } as const;
   const ListConfigRequest = {
     name: 'ListConfigRequest',
-    blank: () => ({ namespace: '', prefix: '', keys_only: false, consistency: 0, min_revision: 0, page_size: 0, after_key: '' }),
+    blank: () => ({ namespace: '', prefix: '', keys_only: false, consistency: 0, min_revision: 0, page_size: 0, after_key: '', allow_withheld: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       prefix: { number: 2, type: 'string' },
@@ -835,6 +836,7 @@ export function requestTables(max: CountsMax) {
       min_revision: { number: 5, type: 'uint64' },
       page_size: { number: 6, type: 'uint32' },
       after_key: { number: 7, type: 'string' },
+      allow_withheld: { number: 8, type: 'bool' },
     },
   } as const;
   const PutConfigRequest = {
@@ -899,23 +901,25 @@ export function requestTables(max: CountsMax) {
   } as const;
   const WatchConfigRequest = {
     name: 'WatchConfigRequest',
-    blank: () => ({ namespace: '', prefix: '', resume_revision: 0, cluster_id: '', instance: '' }),
+    blank: () => ({ namespace: '', prefix: '', resume_revision: 0, cluster_id: '', instance: '', allow_withheld: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       prefix: { number: 2, type: 'string' },
       resume_revision: { number: 3, type: 'uint64' },
       cluster_id: { number: 4, type: 'string' },
       instance: { number: 5, type: 'string' },
+      allow_withheld: { number: 6, type: 'bool' },
     },
   } as const;
   const ConfigHistoryRequest = {
     name: 'ConfigHistoryRequest',
-    blank: () => ({ namespace: '', key: '', consistency: 0, before_version: 0 }),
+    blank: () => ({ namespace: '', key: '', consistency: 0, before_version: 0, allow_withheld: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       key: { number: 2, type: 'string' },
       consistency: { number: 3, type: 'enum', names: Consistency },
       before_version: { number: 4, type: 'uint64' },
+      allow_withheld: { number: 5, type: 'bool' },
     },
   } as const;
   const RollbackConfigRequest = {

@@ -1621,6 +1621,7 @@ export interface ConfigEntry {
   readonly lock: boolean;
   readonly consulFlags: string | undefined;
   readonly held: boolean | undefined;
+  readonly withheld: boolean | undefined;
 }
 
 export function writeConfigEntry(writer: WireWriter, message: ConfigEntry): void {
@@ -1639,6 +1640,7 @@ export function writeConfigEntry(writer: WireWriter, message: ConfigEntry): void
   writer.bool(13, message.lock);
   if (message.consulFlags !== undefined) writer.stringPresent(14, message.consulFlags);
   if (message.held !== undefined) writer.boolPresent(15, message.held);
+  if (message.withheld !== undefined) writer.boolPresent(16, message.withheld);
 }
 
 export type ConfigBatchKind = 'unspecified' | 'snapshot' | 'delta' | 'reset' | 'progress' | number;

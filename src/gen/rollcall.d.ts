@@ -9019,6 +9019,9 @@ export namespace rollcall {
             /** ConfigEntry held. */
             held?: (boolean|null);
 
+            /** ConfigEntry withheld. */
+            withheld?: (boolean|null);
+
             /**
              * Creates a new ConfigEntry instance using the specified properties.
              * @param [properties] Properties to set
@@ -9096,6 +9099,9 @@ export namespace rollcall {
                 /** ConfigEntry held */
                 held?: (boolean|null);
 
+                /** ConfigEntry withheld */
+                withheld?: (boolean|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
@@ -9134,6 +9140,9 @@ export namespace rollcall {
 
             /** GetConfigRequest minRevision. */
             minRevision: number;
+
+            /** GetConfigRequest allowWithheld. */
+            allowWithheld: boolean;
 
             /**
              * Creates a new GetConfigRequest instance using the specified properties.
@@ -9178,6 +9187,9 @@ export namespace rollcall {
 
                 /** GetConfigRequest minRevision */
                 minRevision?: (number|null);
+
+                /** GetConfigRequest allowWithheld */
+                allowWithheld?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -9298,6 +9310,9 @@ export namespace rollcall {
             /** ListConfigRequest afterKey. */
             afterKey: string;
 
+            /** ListConfigRequest allowWithheld. */
+            allowWithheld: boolean;
+
             /**
              * Creates a new ListConfigRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -9350,6 +9365,9 @@ export namespace rollcall {
 
                 /** ListConfigRequest afterKey */
                 afterKey?: (string|null);
+
+                /** ListConfigRequest allowWithheld */
+                allowWithheld?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -10170,6 +10188,9 @@ export namespace rollcall {
             /** WatchConfigRequest instance. */
             instance: string;
 
+            /** WatchConfigRequest allowWithheld. */
+            allowWithheld: boolean;
+
             /**
              * Creates a new WatchConfigRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -10216,6 +10237,9 @@ export namespace rollcall {
 
                 /** WatchConfigRequest instance */
                 instance?: (string|null);
+
+                /** WatchConfigRequest allowWithheld */
+                allowWithheld?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -10364,6 +10388,9 @@ export namespace rollcall {
             /** ConfigHistoryRequest beforeVersion. */
             beforeVersion: number;
 
+            /** ConfigHistoryRequest allowWithheld. */
+            allowWithheld: boolean;
+
             /**
              * Creates a new ConfigHistoryRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -10407,6 +10434,9 @@ export namespace rollcall {
 
                 /** ConfigHistoryRequest beforeVersion */
                 beforeVersion?: (number|null);
+
+                /** ConfigHistoryRequest allowWithheld */
+                allowWithheld?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -12796,6 +12796,7 @@ export const rollcall = $root.rollcall = (() => {
             ConfigEntry.prototype.lock = false;
             ConfigEntry.prototype.consulFlags = null;
             ConfigEntry.prototype.held = null;
+            ConfigEntry.prototype.withheld = null;
 
             let $oneOfFields;
 
@@ -12808,6 +12809,12 @@ export const rollcall = $root.rollcall = (() => {
             // Virtual OneOf for proto3 optional field
             $Object.defineProperty(ConfigEntry.prototype, "_held", {
                 get: $util.oneOfGetter($oneOfFields = ["held"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(ConfigEntry.prototype, "_withheld", {
+                get: $util.oneOfGetter($oneOfFields = ["withheld"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -12852,6 +12859,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(114).string(message.consulFlags);
                 if (message.held != null && $Object.hasOwnProperty.call(message, "held"))
                     writer.uint32(120).bool(message.held);
+                if (message.withheld != null && $Object.hasOwnProperty.call(message, "withheld"))
+                    writer.uint32(128).bool(message.withheld);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -13016,6 +13025,13 @@ export const rollcall = $root.rollcall = (() => {
                             message._held = "held";
                             continue;
                         }
+                    case 16: {
+                            if (wireType !== 0)
+                                break;
+                            message.withheld = reader.bool();
+                            message._withheld = "withheld";
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -13049,6 +13065,7 @@ export const rollcall = $root.rollcall = (() => {
             GetConfigRequest.prototype.key = "";
             GetConfigRequest.prototype.consistency = 0;
             GetConfigRequest.prototype.minRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            GetConfigRequest.prototype.allowWithheld = false;
 
             GetConfigRequest.create = function(properties) {
                 return new GetConfigRequest(properties);
@@ -13069,6 +13086,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(24).int32(message.consistency);
                 if (message.minRevision != null && $Object.hasOwnProperty.call(message, "minRevision") && (typeof message.minRevision === "object" ? message.minRevision.low || message.minRevision.high : message.minRevision !== 0))
                     writer.uint32(32).uint64(message.minRevision);
+                if (message.allowWithheld != null && $Object.hasOwnProperty.call(message, "allowWithheld") && message.allowWithheld !== false)
+                    writer.uint32(40).bool(message.allowWithheld);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -13136,6 +13155,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.minRevision = value;
                             else
                                 delete message.minRevision;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.allowWithheld = value;
+                            else
+                                delete message.allowWithheld;
                             continue;
                         }
                     }
@@ -13266,6 +13294,7 @@ export const rollcall = $root.rollcall = (() => {
             ListConfigRequest.prototype.minRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ListConfigRequest.prototype.pageSize = 0;
             ListConfigRequest.prototype.afterKey = "";
+            ListConfigRequest.prototype.allowWithheld = false;
 
             ListConfigRequest.create = function(properties) {
                 return new ListConfigRequest(properties);
@@ -13292,6 +13321,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(48).uint32(message.pageSize);
                 if (message.afterKey != null && $Object.hasOwnProperty.call(message, "afterKey") && message.afterKey !== "")
                     writer.uint32(58).string(message.afterKey);
+                if (message.allowWithheld != null && $Object.hasOwnProperty.call(message, "allowWithheld") && message.allowWithheld !== false)
+                    writer.uint32(64).bool(message.allowWithheld);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -13386,6 +13417,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.afterKey = value;
                             else
                                 delete message.afterKey;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.allowWithheld = value;
+                            else
+                                delete message.allowWithheld;
                             continue;
                         }
                     }
@@ -14598,6 +14638,7 @@ export const rollcall = $root.rollcall = (() => {
             WatchConfigRequest.prototype.resumeRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             WatchConfigRequest.prototype.clusterId = "";
             WatchConfigRequest.prototype.instance = "";
+            WatchConfigRequest.prototype.allowWithheld = false;
 
             WatchConfigRequest.create = function(properties) {
                 return new WatchConfigRequest(properties);
@@ -14620,6 +14661,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(34).string(message.clusterId);
                 if (message.instance != null && $Object.hasOwnProperty.call(message, "instance") && message.instance !== "")
                     writer.uint32(42).string(message.instance);
+                if (message.allowWithheld != null && $Object.hasOwnProperty.call(message, "allowWithheld") && message.allowWithheld !== false)
+                    writer.uint32(48).bool(message.allowWithheld);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -14696,6 +14739,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.instance = value;
                             else
                                 delete message.instance;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.allowWithheld = value;
+                            else
+                                delete message.allowWithheld;
                             continue;
                         }
                     }
@@ -14873,6 +14925,7 @@ export const rollcall = $root.rollcall = (() => {
             ConfigHistoryRequest.prototype.key = "";
             ConfigHistoryRequest.prototype.consistency = 0;
             ConfigHistoryRequest.prototype.beforeVersion = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ConfigHistoryRequest.prototype.allowWithheld = false;
 
             ConfigHistoryRequest.create = function(properties) {
                 return new ConfigHistoryRequest(properties);
@@ -14893,6 +14946,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(24).int32(message.consistency);
                 if (message.beforeVersion != null && $Object.hasOwnProperty.call(message, "beforeVersion") && (typeof message.beforeVersion === "object" ? message.beforeVersion.low || message.beforeVersion.high : message.beforeVersion !== 0))
                     writer.uint32(32).uint64(message.beforeVersion);
+                if (message.allowWithheld != null && $Object.hasOwnProperty.call(message, "allowWithheld") && message.allowWithheld !== false)
+                    writer.uint32(40).bool(message.allowWithheld);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -14960,6 +15015,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.beforeVersion = value;
                             else
                                 delete message.beforeVersion;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.allowWithheld = value;
+                            else
+                                delete message.allowWithheld;
                             continue;
                         }
                     }

@@ -171,10 +171,12 @@ function policiesIn({ notes }: Dumping, { policies, trustDomain }: StoredPolicie
 
 async function readSettings({ client, omit, reveal }: Dumping, namespace: string): Promise<ExportedEntry[]> {
   if (namespace === syncNamespace || namespace === silenceNamespace) return [];
-  const { entries = [] } = (await ifAllowed(ifSupported(client.config.list({ namespace })))) ?? {};
+  const listing = client.config.list({ namespace, allowWithheld: true });
+  const { entries = [] } = (await ifAllowed(ifSupported(listing))) ?? {};
   const whyOmitted = (entry: ConfigEntry): string | undefined => {
     if (entry.lock || isLockFlags(exactFlagsOf(entry))) return "locks of Consul's clients";
     if (releasedKeyOf(entry.key) !== undefined) return 'releases in progress';
+    if (entry.withheld && reveal) return 'secrets that your role does not show';
     return entry.secret && !reveal ? 'secrets (see --reveal)' : undefined;
   };
   const shown = entries.filter((entry) => {

@@ -8,7 +8,7 @@ import { readCurrentEntries, readPermittedEntries, stepOf } from '../config/conf
 import { isText } from '../config/config-text.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
 import type { FileKey } from '../config/key-parts.ts';
-import { secretWarnings } from '../config/secret-warnings.ts';
+import { emptySecretWarnings } from '../config/secret-warnings.ts';
 import { groupBy } from './batches.ts';
 import { type Comparing, type Comparison, type Content, digestOf, type Obstacle } from './comparison.ts';
 import { type DeclaredSetting, schemaProblems } from './setting-fields.ts';
@@ -31,7 +31,7 @@ export async function compareSettings(
       group.map(({ name }) => ({ key: name })),
     );
     const nextKeys = group.map(({ name }) => nextKeyOf(name));
-    const releases = await readPermittedEntries(client, namespace, nextKeys);
+    const { entries: releases } = await readPermittedEntries(client, namespace, nextKeys);
     for (const setting of group) {
       const comparison = compare(setting, entries.get(setting.name), releases.get(nextKeyOf(setting.name)));
       compared.push(comparison);
@@ -62,7 +62,9 @@ function compare(setting: Setting, entry: ConfigEntry | undefined, release: Conf
     present: entry && contentOfValue({ ...entry, flags }, isHidden),
     wanted: step && contentOfValue({ ...step.after, flags: declared?.flags ?? flags }, isHidden),
     isEqual: step === undefined ? entry === undefined : step.outcome === 'unchanged',
-    warnings: step && step.outcome !== 'unchanged' ? secretWarnings(`${namespace}/${name}`, entry, step.after) : [],
+    isPartial: entry?.withheld === true && declared?.secret === true,
+    warnings:
+      step && step.outcome !== 'unchanged' ? emptySecretWarnings(`${namespace}/${name}`, entry, step.after) : [],
     obstacle: obstacleOf(declared, entry, release),
     phase: step === undefined ? 'removals' : 'settings',
     operation: { key: step?.after ?? { delete: name }, version: entry?.version ?? 0 },

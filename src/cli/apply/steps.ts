@@ -34,7 +34,8 @@ export interface Ownership {
 
 type Decision = Pick<Step, 'outcome'> & Partial<Pick<Step, 'note' | 'digest' | 'isDrift'>>;
 
-const partialNote = 'you may not see the headers of its checks, so the real run may differ';
+const partialNote = (kind: Comparison['kind']): string =>
+  `you may not see ${kind === 'setting' ? 'its secret value' : 'the headers of its checks'}, so the real run may differ`;
 
 export function isChange({ outcome }: Pick<Step, 'outcome'>): boolean {
   return outcome === 'created' || outcome === 'changed' || outcome === 'removed';
@@ -51,7 +52,7 @@ export function stepOf(comparison: Comparison, ownership: Ownership): Step {
   const isNew = kind !== 'enforcement' && digest !== (record?.digest ?? '');
   return {
     outcome,
-    note: isPartial && outcome !== 'unchanged' ? [note, partialNote].filter(Boolean).join('; ') : note,
+    note: isPartial && outcome !== 'unchanged' ? [note, partialNote(kind)].filter(Boolean).join('; ') : note,
     isDrift,
     digest: isNew ? digest : undefined,
     // The record of a removal stays until the object is gone.

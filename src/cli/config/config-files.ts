@@ -106,7 +106,7 @@ async function readKeys(
 async function exportKeys(context: CliContext, { format, prefix = '', reveal }: ExportFlags): Promise<void> {
   const { namespace, output } = context;
   const listed = await withRetryNotices(context, async (client) => {
-    const found = await client.config.list({ namespace, prefix });
+    const found = await client.config.list({ namespace, prefix, allowWithheld: !reveal });
     await notePartialList(client, context, 'key', { prefix });
     return found;
   });

@@ -12,7 +12,7 @@ import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import type { ImportFormat, KeyFile } from './key-file.ts';
 import type { FileKey } from './key-parts.ts';
-import { secretWarnings } from './secret-warnings.ts';
+import { emptySecretWarnings } from './secret-warnings.ts';
 import { counted } from '../../base/text/quantities.ts';
 import { formerItems } from './spring-lists.ts';
 import { groupBy } from '../../base/group-by.ts';
@@ -38,6 +38,8 @@ export interface Step {
   readonly outcome: Outcome;
   /** The file says that it is not secret. */
   readonly isPlain?: boolean;
+  /** It is the release of a key that the user may not read, so members may keep it secret. */
+  readonly maybeSecret?: boolean;
   /** As in `FileKey`. */
   readonly list?: string | undefined;
   readonly before: ConfigEntry | undefined;
@@ -88,7 +90,7 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
     await report(context, [...steps, ...deletions], versions, flags);
     const written = (flags.dryRun ? changes : [...versions.keys()]).filter(({ outcome }) => outcome !== 'deleted');
     for (const { after, before } of written)
-      for (const warning of secretWarnings(after.put, before, after)) output.message(warning);
+      for (const warning of emptySecretWarnings(after.put, before, after)) output.message(warning);
     await noteReleases(client, context, written);
     const settings = changes.map(({ after }) => ({ kind: 'setting', namespace: context.namespace, name: after.put }));
     for (const each of flags.dryRun ? await permissionWarnings(client, settings) : [])
@@ -115,10 +117,11 @@ export async function planSteps(
   const planned = keys.map((key) => ({ key, step: stepOf(key, present.get(key.key), isSecret) }));
   const written = new Map(planned.map(({ step: { after } }) => [after.put, after]));
   const others = keys.flatMap(({ key }) => releasedKeyOf(key) ?? []).filter((key) => !written.has(key));
-  const released = await readPermittedEntries(client, namespace, others);
+  const { denied, entries: released } = await readPermittedEntries(client, namespace, others);
   return planned.map(({ key, step }) => {
     const name = releasedKeyOf(key.key);
     if (name === undefined || key.secret !== undefined || step.outcome === 'unchanged') return step;
+    if (denied.has(name)) return { ...step, maybeSecret: true };
     return (written.get(name) ?? released.get(name))?.secret === true ? stepOf(key, step.before, true) : step;
   });
 }
@@ -145,7 +148,7 @@ export async function readPermittedEntries(
   client: RollcallClient,
   namespace: string,
   names: readonly string[],
-): Promise<ReadonlyMap<string, ConfigEntry>> {
+): Promise<{ readonly entries: ReadonlyMap<string, ConfigEntry>; readonly denied: ReadonlySet<string> }> {
   const read = (some: readonly string[]): Promise<ReadonlyMap<string, ConfigEntry> | undefined> => {
     const keys = some.map((key) => ({ key }));
     return readCurrentEntries(client, namespace, keys).catch((error: unknown) => {
@@ -154,23 +157,26 @@ export async function readPermittedEntries(
     });
   };
   const listed = names.length > limits.singlyMax ? await read(names) : undefined;
-  if (listed !== undefined) return listed;
+  const denied = new Set<string>();
+  if (listed !== undefined) return { entries: listed, denied };
   const entries = new Map<string, ConfigEntry>();
   for (let first = 0; first < names.length; first += limits.singlyMax) {
-    const found = await Promise.all(names.slice(first, first + limits.singlyMax).map((name) => read([name])));
+    const some = names.slice(first, first + limits.singlyMax);
+    const found = await Promise.all(some.map((name) => read([name])));
+    for (const name of some.filter((_, i) => found[i] === undefined)) denied.add(name);
     for (const [key, entry] of found.flatMap((each) => [...(each ?? [])])) entries.set(key, entry);
   }
-  return entries;
+  return { entries, denied };
 }
 
-/** Reads the current entries of these keys. */
+/** Reads the current entries of these keys. Secrets may be `withheld`. */
 export async function readCurrentEntries(
   client: RollcallClient,
   namespace: string,
   keys: readonly Pick<FileKey, 'key'>[],
 ): Promise<ReadonlyMap<string, ConfigEntry>> {
   if (keys.length <= limits.singlyMax) {
-    const found = await Promise.all(keys.map(({ key }) => client.config.get(key, { namespace })));
+    const found = await Promise.all(keys.map(({ key }) => client.config.get(key, { namespace, allowWithheld: true })));
     return new Map(found.flatMap(({ entry }) => (entry === undefined ? [] : [[entry.key, entry]])));
   }
   const names = keys.map(({ key }) => key).sort();
@@ -179,7 +185,7 @@ export async function readCurrentEntries(
   while (alike < first.length && first[alike] === last[alike]) alike++;
   // The keys may differ within a surrogate pair.
   const prefix = first.slice(0, alike).replace(/\p{Cs}$/u, '');
-  const { entries } = await client.config.list({ namespace, prefix });
+  const { entries } = await client.config.list({ namespace, prefix, allowWithheld: true });
   return new Map(entries.map((entry) => [entry.key, entry]));
 }
 
@@ -200,8 +206,13 @@ export function stepOf(
   };
   const step = { list, isPlain: secret === false, before, after };
   if (before === undefined) return { outcome: 'created', ...step };
-  const isSame = Buffer.compare(before.value, value) === 0 && before.secret === after.secret && hasSameFlags;
+  const isSame = hasValue(before, value) && before.secret === after.secret && hasSameFlags;
   return { outcome: isSame ? 'unchanged' : 'changed', ...step };
+}
+
+/** False if the value is withheld. */
+function hasValue(entry: ConfigEntry, value: Uint8Array): boolean {
+  return !entry.withheld && Buffer.compare(entry.value, value) === 0;
 }
 
 /** Splits the steps into batches that each fit one transaction. */
@@ -300,13 +311,15 @@ async function report(
 }
 
 /** `+ web/retries = 3`, `~ web/timeout = 40s  (was 30s)` */
-function stepLine({ after, before, outcome }: Change, reveal: boolean | undefined): string {
+function stepLine({ after, before, maybeSecret, outcome }: Change, reveal: boolean | undefined): string {
   const { flags, put: key, secret, value } = after;
   if (outcome === 'deleted') return printableLine(`- ${key}`);
+  if (maybeSecret && !reveal) return printableLine(`${before === undefined ? '+' : '~'} ${key}`);
   const text = valueText({ value, text: Buffer.from(value).toString(), secret, deleted: false }, reveal);
   if (before === undefined) return printableLine(`+ ${key} = ${text}`);
   const secrecy = secret ? 'now secret' : 'no longer secret';
   const attribute = secret === before.secret ? `flags ${flags}, was ${exactFlagsOf(before)}` : secrecy;
-  const isSameValue = Buffer.compare(before.value, value) === 0;
-  return printableLine(`~ ${key} = ${text}  (${isSameValue ? attribute : `was ${valueText(before, reveal)}`})`);
+  // The former value may be the one that becomes secret.
+  const former = valueText({ ...before, secret: before.secret || secret }, reveal && !before.withheld);
+  return printableLine(`~ ${key} = ${text}  (${hasValue(before, value) ? attribute : `was ${former}`})`);
 }

@@ -2,7 +2,6 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry, ConfigWritten, PutConfigOptions } from '../../client/config/config-types.ts';
 import { keptFlagsOf } from './entry-flags.ts';
-import { CliError, exitCodes } from '../exit-codes.ts';
 
 export interface PutFlags {
   readonly reason?: string | undefined;
@@ -28,7 +27,7 @@ export async function putPreserving(
   { flags, ifAbsent = false, ifVersion, reason, schema = true, secret }: PutFlags,
 ): Promise<ConfigWritten> {
   for (let attempt = 1; ; attempt++) {
-    const present = ifAbsent ? undefined : await presentOf(client, namespace, key, secret);
+    const present = ifAbsent ? undefined : await presentOf(client, namespace, key);
     const options: PutConfigOptions = {
       namespace,
       checkSchema: schema,
@@ -48,7 +47,7 @@ export async function putPreserving(
   }
 }
 
-/** Placeholder for a key that the user may write but not read. */
+/** Placeholder for a key that the user may not read. Members keep it secret if it is. */
 const unread = { version: undefined, flags: 0, secret: undefined };
 
 type Present = Pick<ConfigEntry, 'version' | 'flags' | 'secret'> | typeof unread | undefined;
@@ -58,25 +57,11 @@ function seen(present: Present): Pick<PutConfigOptions, 'ifVersion' | 'ifAbsent'
   return present.version === undefined ? {} : { ifVersion: present.version };
 }
 
-async function presentOf(
-  client: RollcallClient,
-  namespace: string,
-  key: string,
-  secret: boolean | undefined,
-): Promise<Present> {
+async function presentOf(client: RollcallClient, namespace: string, key: string): Promise<Present> {
   try {
     return (await client.config.get(key, { namespace })).entry;
   } catch (error) {
     if (!(error instanceof ClientError) || error.reason !== 'PERMISSION_DENIED') throw error;
-    if (secret !== undefined) return unread;
-    const name = `${namespace}/${key}`;
-    const { allowed, identity } = await client.access.whoAmI({ can: { verb: 'configure', key: name } });
-    if (!allowed) throw new ClientError(error.code, error.reason, `${identity} has no right to configure ${name}`);
-    const message = `cannot tell whether ${key} is secret: you have no permission to read it`;
-    throw new CliError(exitCodes.denied, message, 'add --secret or --no-secret', {
-      reason: 'PERMISSION_DENIED',
-      code: 'PERMISSION_DENIED',
-      field: 'secret',
-    });
+    return unread;
   }
 }

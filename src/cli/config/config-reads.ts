@@ -96,8 +96,8 @@ Examples:
     .action(async (key: string, flags: DiffFlags, command: Command) => diff(contextOf(command, io), key, flags));
 }
 
-function reading({ namespace }: CliContext, { stale }: ReadFlags = {}) {
-  return { namespace, consistency: stale === true ? 'stale' : 'linearizable' } as const;
+function reading({ namespace }: CliContext, { reveal, stale }: ReadFlags) {
+  return { namespace, allowWithheld: !reveal, consistency: stale === true ? 'stale' : 'linearizable' } as const;
 }
 
 async function get(context: CliContext, key: string, flags: GetFlags): Promise<void> {
@@ -180,15 +180,16 @@ function listColumns({ reveal, wide }: ListFlags, nowMs: number): readonly Colum
   ];
 }
 
-async function versionsOf(context: CliContext, key: string) {
-  const found = await withRetryNotices(context, (client) => client.config.history(key, reading(context)));
+async function versionsOf(context: CliContext, key: string, flags: ReadFlags) {
+  const found = await withRetryNotices(context, (client) => client.config.history(key, reading(context, flags)));
   if (found.entries.length === 0) throw unknownKey(context, key);
   return found;
 }
 
-async function history(context: CliContext, key: string, { reveal, wide }: ListFlags): Promise<void> {
+async function history(context: CliContext, key: string, flags: ListFlags): Promise<void> {
+  const { reveal, wide } = flags;
   const { namespace, output } = context;
-  const { entries, header } = await versionsOf(context, key);
+  const { entries, header } = await versionsOf(context, key, flags);
   if (output.format === 'json') {
     const shown = entries.map((entry) => entryFields(entry, reveal));
     await output.json('rollcall.config-history.v1', { namespace, key, entries: shown, ...header });
@@ -206,9 +207,10 @@ async function history(context: CliContext, key: string, { reveal, wide }: ListF
   await output.columns(columns, entries, wide === true);
 }
 
-async function diff(context: CliContext, key: string, { from, reveal, to }: DiffFlags): Promise<void> {
+async function diff(context: CliContext, key: string, flags: DiffFlags): Promise<void> {
+  const { from, reveal, to } = flags;
   const { namespace, output } = context;
-  const { entries } = await versionsOf(context, key);
+  const { entries } = await versionsOf(context, key, flags);
   const find = (version: number, field: string): ConfigEntry => {
     const found = entries.find((entry) => entry.version === version);
     if (found !== undefined) return found;
@@ -231,6 +233,7 @@ async function diff(context: CliContext, key: string, { from, reveal, to }: Diff
     const fields = { before: entryFields(before, reveal), after: entryFields(after, reveal) };
     return output.json('rollcall.config-diff.v1', { namespace, key, ...fields });
   }
+  if (before.withheld || after.withheld) return output.message(`${key} is secret, and your role does not show it`);
   const isShown = [before, after].every((entry) => !isHidden(entry, reveal) && isText(entry.value));
   if (!isShown) {
     const same = Buffer.compare(before.value, after.value) === 0 ? 'the same value' : 'different values';

@@ -51,7 +51,7 @@ export function entryFields(
   entry: ConfigEntry,
   reveal: boolean | undefined,
 ): JsonFields<'rollcall.config-get.v1'>['entry'] {
-  const { text, value, ...facts } = entry;
+  const { text, value, withheld: _withheld, ...facts } = entry;
   if (isHidden(entry, reveal)) return { ...facts, value: null };
   if (isText(value)) return { ...facts, value: text };
   return { ...facts, value: null, base64: Buffer.from(value).toString('base64') };

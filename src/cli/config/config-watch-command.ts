@@ -44,7 +44,13 @@ Examples:
             isReported = true;
             output.message(isBegun ? `${failureSummary(error)}; continuing on another member` : retryNotice(error));
           };
-          const changes = client.config.watch({ namespace, prefix: prefix ?? '', signal, onInterrupted });
+          const changes = client.config.watch({
+            namespace,
+            prefix: prefix ?? '',
+            allowWithheld: !reveal,
+            signal,
+            onInterrupted,
+          });
           for await (const { changed, header, revision } of changes) {
             const { clusterId } = header;
             const shown = changed.map((entry) => entryFields(entry, reveal));

@@ -16,13 +16,9 @@ interface Write {
   readonly nextKey?: string;
 }
 
-export function secretWarnings(key: string, before: Value | undefined, after: Value): string[] {
+export function emptySecretWarnings(key: string, before: Value | undefined, after: Value): string[] {
   const isEmptied = after.value.length === 0 && (after.secret || before?.secret === true);
-  const wasPlain = after.secret && before?.secret === false;
-  return [
-    ...(isEmptied ? [`warning: the new value of the secret ${key} is empty`] : []),
-    ...(wasPlain ? [`warning: \`rollcall config history\` still shows the plain versions of ${key}`] : []),
-  ];
+  return isEmptied ? [`warning: the new value of the secret ${key} is empty`] : [];
 }
 
 /**
@@ -36,7 +32,7 @@ export async function checkSecret(
   key: string,
   { isPiped, nextKey, secret, value }: Write,
 ): Promise<string[]> {
-  if (value.length > 0 && secret !== true) return [];
+  if (value.length > 0) return [];
   const read = (name: string): Promise<{ readonly entry?: Value | undefined } | undefined> =>
     unlessRejected(client.config.get(name, { namespace }));
   const next = nextKey === undefined ? undefined : await read(nextKey);
@@ -44,11 +40,11 @@ export async function checkSecret(
   const before = found?.entry;
   // A pipeline may have the permission to write a secret, but not to read it.
   const mayHaveSecret = found === undefined ? secret === true : before?.secret === true && before.value.length > 0;
-  if (isPiped && value.length === 0 && mayHaveSecret) {
+  if (isPiped && mayHaveSecret) {
     const hint = 'check the command before the pipe; to empty the secret on purpose, give "" as the value';
     throw new CliError(exitCodes.usage, `standard input is empty, so the secret ${key} keeps its value`, hint, {
       field: 'value',
     });
   }
-  return secretWarnings(key, before, { value, secret: secret ?? before?.secret ?? false });
+  return emptySecretWarnings(key, before, { value, secret: secret ?? before?.secret ?? false });
 }

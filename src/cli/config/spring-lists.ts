@@ -13,7 +13,7 @@ export async function formerItems(
   const declared = new Set(keys.map(({ key }) => key));
   const former = [];
   for (const list of new Set(keys.flatMap((each) => each.list ?? []))) {
-    const { entries } = await client.config.list({ namespace, prefix: list });
+    const { entries } = await client.config.list({ namespace, prefix: list, allowWithheld: true });
     for (const entry of entries) {
       const name = releasedKeyOf(entry.key) ?? entry.key;
       const isItem = name === list || /^\[\d+\]/.test(name.slice(list.length));

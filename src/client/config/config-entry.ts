@@ -4,7 +4,7 @@ import type { ConfigEntry } from './config-types.ts';
 
 /** @internal */
 export function fromEntry(entry: rollcall.v1.ConfigEntry.$Properties): ConfigEntry {
-  const { consulFlags, held, key, value, ...facts } = fieldsOf(rollcall.v1.ConfigEntry, entry);
+  const { consulFlags, held, key, value, withheld, ...facts } = fieldsOf(rollcall.v1.ConfigEntry, entry);
   const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('utf8');
   return {
     key,
@@ -13,5 +13,6 @@ export function fromEntry(entry: rollcall.v1.ConfigEntry.$Properties): ConfigEnt
     ...facts,
     ...(typeof consulFlags === 'string' ? { consulFlags } : {}),
     ...(typeof held === 'boolean' ? { held } : {}),
+    ...(withheld === true ? { withheld } : {}),
   };
 }

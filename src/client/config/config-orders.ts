@@ -66,11 +66,11 @@ export class ConfigOrders {
   }
 
   /** Reads the current value of one key. */
-  async get(key: string, options: ReadOptions = {}): Promise<types.ConfigFound> {
+  async get(key: string, options: types.ReadConfigOptions = {}): Promise<types.ConfigFound> {
     checkArguments.name('key', key);
     checkArguments.read('', options);
     const { consistency, minRevision = 0, namespace = defaultNamespace, signal } = this.#scoped(options);
-    const query = { namespace, key, consistency: toConsistency(consistency), minRevision };
+    const query = { namespace, key, consistency: toConsistency(consistency), minRevision, ...withholding(options) };
     const { entry, header } = await this.#send('getConfig', withWholeNumbers(query), { write: false, signal });
     return { header: fromHeader(header), entry: entry ? fromEntry(entry) : undefined };
   }
@@ -79,7 +79,7 @@ export class ConfigOrders {
   async list(options: types.ListConfigOptions = {}): Promise<types.ConfigListed> {
     checkArguments.listConfig('', options);
     const { consistency, keysOnly = false, namespace = defaultNamespace, prefix = '', signal } = this.#scoped(options);
-    const query = { namespace, prefix, keysOnly, consistency: toConsistency(consistency) };
+    const query = { namespace, prefix, keysOnly, consistency: toConsistency(consistency), ...withholding(options) };
     const entries: types.ConfigEntry[] = [];
     let { minRevision = 0 } = options;
     for (let page = 0; page < clientLimits.pagesMax; page++) {
@@ -146,11 +146,11 @@ export class ConfigOrders {
   }
 
   /** The last versions of a key, the newest first, also after it was deleted. */
-  async history(key: string, options: Omit<ReadOptions, 'minRevision'> = {}): Promise<types.ConfigListed> {
+  async history(key: string, options: Omit<types.ReadConfigOptions, 'minRevision'> = {}): Promise<types.ConfigListed> {
     checkArguments.name('key', key);
     checkArguments.read('', options);
     const { consistency, namespace = defaultNamespace, signal } = this.#scoped(options);
-    const query = { namespace, key, consistency: toConsistency(consistency) };
+    const query = { namespace, key, consistency: toConsistency(consistency), ...withholding(options) };
     const entries: types.ConfigEntry[] = [];
     let beforeVersion = 0;
     for (let page = 0; page < clientLimits.pagesMax; page++) {
@@ -185,7 +185,7 @@ export class ConfigOrders {
   watch(options: types.WatchConfigOptions = {}): AsyncIterableIterator<types.ConfigChange> {
     checkArguments.watchConfig('', options);
     const { allowStale, namespace, onDenied, onInterrupted, prefix } = this.#scoped(options);
-    const keys = { namespace, prefix };
+    const keys = { namespace, prefix, ...withholding(options) };
     return interruptible((signal) => {
       const follow = { onDenied, onInterrupted, signal };
       return allowStale ? this.#watchFromStale(keys, follow) : this.#watches.open(watchedKeys(keys), follow);
@@ -215,8 +215,7 @@ export class ConfigOrders {
     const onFailed = (error: Error): void => (options.onFailed ? options.onFailed(error) : warn(error));
     const onDenied = (error: ClientError): void => {
       if (isOpen && options.onDenied) return options.onDenied(error);
-      // Released programs open a new view in `onFailed`.
-      if (!isOpen || options.onFailed) throw error;
+      if (!isOpen) throw error;
       warn(error);
     };
     const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void, wasAccepted: () => boolean) =>
@@ -301,6 +300,11 @@ export class ConfigOrders {
   }
 }
 
+function withholding({ allowWithheld }: Pick<types.ReadConfigOptions, 'allowWithheld'>): { allowWithheld?: true } {
+  return allowWithheld === true ? { allowWithheld } : {};
+}
+
+/** Without `keepSecret`, members of 0.3.0 make a key plain in a write that depends on its version. */
 function secrecyOf(secret: boolean | undefined): { readonly secret: boolean; readonly keepSecret: boolean } {
   return { secret: secret ?? false, keepSecret: secret === undefined };
 }

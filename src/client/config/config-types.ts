@@ -28,6 +28,13 @@ export interface ConfigEntry {
   readonly lock?: boolean;
   /** Only with `lock`: whether a session holds the key. */
   readonly held?: boolean;
+  /** The value is left out. Only after `allowWithheld`. @internal */
+  readonly withheld?: boolean;
+}
+
+export interface ReadConfigOptions extends ReadOptions {
+  /** A secret that the caller may not see is `withheld`, and does not fail the call. @internal */
+  readonly allowWithheld?: boolean | undefined;
 }
 
 export interface ConfigFound {
@@ -36,7 +43,7 @@ export interface ConfigFound {
   readonly entry: ConfigEntry | undefined;
 }
 
-export interface ListConfigOptions extends ReadOptions {
+export interface ListConfigOptions extends ReadConfigOptions {
   /** Only keys that begin with this. */
   readonly prefix?: string | undefined;
   /** Without the values. */
@@ -135,6 +142,8 @@ export interface WatchConfigOptions extends CallOptions {
   readonly prefix?: string | undefined;
   /** Begin with provisional steps if no leader responds within 2 s, as a view does. Default false. */
   readonly allowStale?: boolean | undefined;
+  /** As for a read. Not with `allowStale`. @internal */
+  readonly allowWithheld?: boolean | undefined;
   /** Called when the connection breaks. Unless it throws, the watch resumes on another member. */
   readonly onInterrupted?: ((error: ClientError) => void) | undefined;
   /**
@@ -157,7 +166,7 @@ export interface ViewConfigOptions<T> extends CallOptions {
   readonly onFailed?: ((error: Error) => void) | undefined;
   /**
    * Called once when the members begin to deny an open view. Unless it throws, the view tries again every 10 s. Default:
-   * a warning; but a view with `onFailed` calls that instead, and ends.
+   * a warning.
    */
   readonly onDenied?: ((error: ClientError) => void) | undefined;
 }

@@ -11,13 +11,14 @@ const v1 = rollcall.v1;
  * @internal
  */
 export function watchedKeys({
+  allowWithheld = false,
   namespace = defaultNamespace,
   prefix = '',
-}: Pick<WatchConfigOptions, 'namespace' | 'prefix'>): WatchedTable<ConfigEntry> {
+}: Pick<WatchConfigOptions, 'allowWithheld' | 'namespace' | 'prefix'>): WatchedTable<ConfigEntry> {
   return {
     method: 'watchConfig',
     noun: 'keys',
-    request: (from) => v1.WatchConfigRequest.encode({ namespace, prefix, ...from }),
+    request: (from) => v1.WatchConfigRequest.encode({ namespace, prefix, allowWithheld, ...from }),
     decode: (bytes) => {
       const { entries, header, kind, more, toRevision } = v1.WatchConfigResponse.decode(bytes);
       return { entries: entries.map(fromEntry), header: header ?? null, kind, more, toRevision };

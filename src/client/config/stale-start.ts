@@ -43,7 +43,8 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
   first.then(stopWaiting, stopWaiting);
   try {
     let before: ConfigChange | undefined;
-    for await (const step of provisionalSteps(options, origin, started.signal)) yield (before = following(before, step));
+    for await (const step of provisionalSteps(options, origin, started.signal))
+      yield (before = following(before, step));
     for (let next = await first; next.done !== true; next = await watch.next()) {
       // First, since the consumer may reject this step, or end the process.
       if (next.value.changed.some(({ secret }) => secret)) await removeSecrets(options.cache, next.value);
@@ -61,7 +62,11 @@ export async function* withStaleStart(options: StaleStartOptions): AsyncGenerato
   }
 }
 
-async function* provisionalSteps(options: StaleStartOptions, origin: string | undefined, started: AbortSignal): AsyncGenerator<ConfigChange, void> {
+async function* provisionalSteps(
+  options: StaleStartOptions,
+  origin: string | undefined,
+  started: AbortSignal,
+): AsyncGenerator<ConfigChange, void> {
   const { cacheAfterMs, staleAfterMs } = clientLimits;
   await pause(options.clock, staleAfterMs, started);
   if (started.aborted) return;

@@ -248,12 +248,40 @@ export class Access {
     this.#options.onChanged(change);
   }
 
-  get auditsReads(): boolean {
-    return this.#options.onSecretRead !== undefined;
+  /** False: `readKeys` does nothing, so its keys need not be decoded. */
+  get guardsSecrets(): boolean {
+    return this.#options.onSecretRead !== undefined || this.enforcement !== 'off';
   }
 
-  /** For the audit log: the caller gets the values of these keys. */
-  readKeys(method: MethodName, { actor, origin = '' }: Identity, namespace: string, keys: readonly ReadKey[]): void {
+  /** Whether a caller that may read this key also gets its value if that is secret. */
+  seesSecret(who: Grantee, namespace: string, key: string): boolean {
+    return this.enforcement !== 'on' || this.#present().grants.maySeeSecret(who, namespace, key);
+  }
+
+  /** Throws if one of these keys has a secret that the caller may not see. */
+  checkSecrets(method: MethodName, identity: Identity, namespace: string, keys: Iterable<ReadKey>): void {
+    const { enforcement, grants } = this.#present();
+    if (enforcement === 'off') return;
+    const hidden = Iterator.from(keys).find(
+      ({ isSecret, key }) => isSecret && !grants.maySeeSecret(identity, namespace, key),
+    );
+    if (hidden === undefined) return;
+    const { actor, origin = '' } = identity;
+    const target = `${namespace}/${hidden.key}`;
+    const error = denied(
+      `${actor} has no right to read the secret ${target}, since a rule for a whole namespace does not cover secrets; ` +
+        `add a rule for its prefix, such as read=key:${namespace}/${hidden.key.replace(/\/.*/, '/*')}`,
+    );
+    const isEnforced = enforcement === 'on';
+    if (isEnforced) this.#assertCaughtUp();
+    this.#options.onRejected({ method, actor, origin, target, error, isEnforced });
+    if (isEnforced) throw error;
+  }
+
+  /** The caller gets the values of these keys. Throws like `checkSecrets`, and otherwise writes the audit log. */
+  readKeys(method: MethodName, identity: Identity, namespace: string, keys: readonly ReadKey[]): void {
+    this.checkSecrets(method, identity, namespace, keys);
+    const { actor, origin = '' } = identity;
     const { onSecretRead } = this.#options;
     if (onSecretRead === undefined) return;
     const secrets = new Set(keys.filter(({ isSecret }) => isSecret).map(({ key }) => `${namespace}/${key}`));

@@ -39,8 +39,21 @@ export class Grants {
     return service !== undefined && this.may(who, 'register', service, 'service');
   }
 
+  /**
+   * Whether a caller that may read a key also gets its secret value. `read` for a whole namespace alone is the rule of
+   * a viewer. A writer of the key, or a program that runs in the namespace, needs the value.
+   */
+  maySeeSecret(who: Grantee, namespace: string, key: string): boolean {
+    const [target, whole] = [`${namespace}/${key}`, `${namespace}/*`];
+    const suffices = (rule: Rule): boolean =>
+      (allows(rule, 'read', 'key') && covers(rule.name, target) && !covers(rule.name, whole)) ||
+      (allows(rule, 'register', 'service') && (covers(rule.name, whole) || covers(whole, rule.name)));
+    return this.may(who, 'configure', target, 'key') || this.#of(who).some(suffices);
+  }
+
   /** Whether the caller has this verb for any record; without a verb: any rule. */
   hasAny(who: Grantee, verb?: Verb, kind: RecordKind = 'service'): boolean {
+    if (kind === 'lock' && verb === 'configure' && this.hasAny(who, 'register')) return true;
     return this.#of(who).some(
       (rule) => verb === undefined || isForEverything(rule) || (allows(rule, verb, kind) && rule.name !== allRoles),
     );

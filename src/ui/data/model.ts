@@ -335,6 +335,8 @@ export interface ConfigJson {
   readonly version: string;
   readonly modifyRevision?: string;
   readonly secret?: boolean;
+  /** The user may not see the value. */
+  readonly withheld?: boolean;
   readonly deleted?: boolean;
   readonly identity?: string;
   readonly timeMs: string;

@@ -208,8 +208,12 @@ describe('rollcall run --with-config', () => {
     writeSettings(directory, settings('a', 'A'), 'c');
     // Such a directory finds the manifest under this name too.
     writeFileSync(`${directory}/.ROLLCALL-FILES.JSON`, '');
-    expect(() => writeSettings(directory, settings('url', 'URL'), 'c')).toThrow('the key url and URL would be one file');
-    expect(() => writeSettings(directory, settings('DB', 'db/url'), 'c')).toThrow('needs a directory, but DB is a file');
+    expect(() => writeSettings(directory, settings('url', 'URL'), 'c')).toThrow(
+      'the key url and URL would be one file',
+    );
+    expect(() => writeSettings(directory, settings('DB', 'db/url'), 'c')).toThrow(
+      'needs a directory, but DB is a file',
+    );
     expect(['a', 'A', 'url'].map((name) => existsSync(`${directory}/${name}`))).toEqual([true, true, false]);
   });
 

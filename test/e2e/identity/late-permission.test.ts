@@ -52,7 +52,7 @@ it('views and `run --with-config` follow their settings again when their role re
 
   await cluster.admin('config', 'set', 'web/text', 'new');
   await cluster.environmentOf('web');
-  await clock.advanceUntil(() => expect(views.map((view) => view.get())).toEqual(['new', 'new', 'old']));
+  await clock.advanceUntil(() => expect(views.map((view) => view.get())).toEqual(['new', 'new', 'new']));
   await clock.advanceUntil(() => expect(cluster.scratch.read('settings/text')).toBe('new'));
-  expect(events.toSorted()).toEqual(['denied', 'failed', 'warned']);
+  expect(events.toSorted()).toEqual(['denied', 'warned', 'warned']);
 });

@@ -130,11 +130,14 @@ it('keeps a secret from an empty standard input if the command may not read it',
   );
 });
 
-it('warns that the plain versions of a new secret stay readable', async () => {
-  for (const key of ['a', 'b']) await client.config.put(key, 'old');
-  expect((await config('', 'set', 'a', 'old', '--secret')).stderr).toContain('still shows the plain versions of a');
-  expect((await config('', 'set', 'a', 'new', '--secret')).stderr).not.toContain('warning');
-  const file = 'settings: { b: { $value: old, $secret: true } }';
-  const { stderr } = await cliWith(file, 'apply', '-f', '-', '--server', registry.address);
-  expect(stderr).toContain('still shows the plain versions of default/b');
+it('hides the earlier versions of a key that becomes secret, and its releases', async () => {
+  await client.config.put('a', 'hunter1');
+  await config('', 'release', 'a', 'hunter2', '--share', '10');
+  await config('', 'promote', 'a');
+  const results = [await config('a: hunter3', 'import', '-', '--secret')];
+  for (const line of ['history a', 'history a/.next', 'history a --output json', 'diff a --from 1 --to 2'])
+    results.push(await config('', ...line.split(' ')));
+  for (const { exitCode, stderr, stdout } of results)
+    expect([exitCode, stdout + stderr]).toEqual([0, expect.not.stringContaining('hunter')]);
+  expect((await config('', 'history', 'a', '--reveal')).stdout).toContain('hunter1');
 });

@@ -32,6 +32,20 @@ describe('a secret key', () => {
     ['a rollback', true, (key) => client.config.rollback(key)],
     ['a put by HTTP', true, (key) => http('/api/v1/config/put', 'POST', { key, value })],
     ['a transaction by HTTP', true, (key) => http('/api/v1/config/txn', 'POST', { then: [{ key, value }] })],
+    [
+      'a conditional transaction by HTTP',
+      true,
+      (key, version) => http('/api/v1/config/txn', 'POST', { compare: [{ key, version }], then: [{ key, value }] }),
+    ],
+    [
+      'a release that is created only if absent, and its promotion',
+      true,
+      async (key) => {
+        const next = `${key}/.next`;
+        await http('/api/v1/config/txn', 'POST', { compare: [{ key: next }], then: [{ key: next, value }] });
+        await cluster.must(`config promote ${key}`);
+      },
+    ],
     ["a put by Consul's API", true, (key) => http(`/v1/kv/${key}`, 'PUT', 'new')],
     ['`secret: false`', false, (key) => client.config.put(key, 'new', { secret: false })],
     ['`"secret": false` by HTTP', false, (key) => http('/api/v1/config/put', 'POST', { key, value, secret: false })],
@@ -42,8 +56,8 @@ describe('a secret key', () => {
     ],
     ['--no-secret', false, (key) => cluster.must(`config set ${key} new --no-secret`)],
     [
-      'the request of a released --no-secret',
-      false,
+      'a conditional put by HTTP',
+      true,
       (key, ifVersion) => http('/api/v1/config/put', 'POST', { key, value, ifVersion }),
     ],
   ])('after %s is secret: %s', async (_name, secret, write) => {

@@ -67,23 +67,28 @@ describe('a watch of keys', () => {
     expect(shown(await resumed(1))).toBe('reset 2 a=2');
   });
 
-  it.each([0, 7])("keeps a client at revision %i of another cluster, until it has a setting for it", async (resumeRevision) => {
-    const double = new ConfigDouble();
-    const clusterId = 'f'.repeat(32);
-    await double.put('b/1', 'x');
-    const watches = [undefined, 'a-1'].map((instance) => double.watch({ prefix: 'a/', resumeRevision, clusterId, instance }));
-    const kept = { kind: 'progress', toRevision: resumeRevision, header: { clusterId } };
-    for (const watch of watches) expect(await next(double, watch)).toMatchObject(kept);
-    await double.put('a/.schema', '{}');
-    double.replica.clock.advance(5 * second);
-    for (const watch of watches) expect(await next(double, watch)).toMatchObject(kept);
-    await double.put('a/1', 'x');
-    for (const watch of watches) {
-      const { entries, header, kind } = await next(double, watch);
-      expect([kind, entries.at(-1)?.key]).toEqual([resumeRevision === 0 ? 'snapshot' : 'reset', 'a/1']);
-      expect(header.clusterId).not.toBe(clusterId);
-    }
-  });
+  it.each([0, 7])(
+    'keeps a client at revision %i of another cluster, until it has a setting for it',
+    async (resumeRevision) => {
+      const double = new ConfigDouble();
+      const clusterId = 'f'.repeat(32);
+      await double.put('b/1', 'x');
+      const watches = ['', 'a-1'].map((instance) =>
+        double.watch({ prefix: 'a/', resumeRevision, clusterId, instance }),
+      );
+      const kept = { kind: 'progress', toRevision: resumeRevision, header: { clusterId } };
+      for (const watch of watches) expect(await next(double, watch)).toMatchObject(kept);
+      await double.put('a/.schema', '{}');
+      double.replica.clock.advance(5 * second);
+      for (const watch of watches) expect(await next(double, watch)).toMatchObject(kept);
+      await double.put('a/1', 'x');
+      for (const watch of watches) {
+        const { entries, header, kind } = await next(double, watch);
+        expect([kind, entries.at(-1)?.key]).toEqual([resumeRevision === 0 ? 'snapshot' : 'reset', 'a/1']);
+        expect(header.clusterId).not.toBe(clusterId);
+      }
+    },
+  );
 
   it('sends a large set in parts of configWatchPartBytesMax, as of one revision', async () => {
     const double = new ConfigDouble();

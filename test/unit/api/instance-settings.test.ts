@@ -43,7 +43,7 @@ it('sends a plain release as secret while its key is', async () => {
   await config.put('web/a/.next', 'new', { flags: 100 });
   for (const secret of [true, false]) {
     const revision = config.replica.state.position.revision;
-    await config.put('web/a', 'old', { secret, keepSecret: false });
+    await config.put('web/a', 'old', { secret });
     for (const parts of [await firstBatch(config), await firstBatch(config, revision)]) {
       expect(parts).toMatchObject([{ entries: [{ key: 'web/a', isSecret: secret }] }]);
       expect(applied(parts).get('web/a')).toBe('new');

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { putPreserving } from '../../../src/cli/config/config-put.ts';
 import { formatDateTime } from '../../../src/cli/access/credential-text.ts';
 import { cliErrorOf } from '../../../src/cli/exit-codes.ts';
@@ -20,14 +20,10 @@ describe('a credential', () => {
 
 describe('a change of a key that the user may not read', () => {
   const denied = new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right to read');
-  const put = (allowed: boolean): Promise<unknown> => {
-    const config = { get: () => Promise.reject(denied) };
-    const access = { whoAmI: () => Promise.resolve({ allowed, identity: 'token:ci' }) };
-    return putPreserving({ access, config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
-  };
 
-  it('requires --secret or --no-secret only if the user has write permission', async () => {
-    await expect(put(true)).rejects.toThrow('is secret: you have no permission to read it');
-    await expect(put(false)).rejects.toThrow('token:ci has no right to configure default/web/x');
+  it('leaves it to the members to keep it secret', async () => {
+    const config = { get: () => Promise.reject(denied), put: vi.fn<RollcallClient['config']['put']>() };
+    await putPreserving({ config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
+    expect(config.put.mock.calls[0]?.[2]).toMatchObject({ secret: undefined });
   });
 });

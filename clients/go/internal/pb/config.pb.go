@@ -92,6 +92,7 @@ type ConfigEntry struct {
 	Lock           bool                   `protobuf:"varint,13,opt,name=lock,proto3" json:"lock,omitempty"`
 	ConsulFlags    *string                `protobuf:"bytes,14,opt,name=consul_flags,json=consulFlags,proto3,oneof" json:"consul_flags,omitempty"`
 	Held           *bool                  `protobuf:"varint,15,opt,name=held,proto3,oneof" json:"held,omitempty"`
+	Withheld       *bool                  `protobuf:"varint,16,opt,name=withheld,proto3,oneof" json:"withheld,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -231,12 +232,20 @@ func (x *ConfigEntry) GetHeld() bool {
 	return false
 }
 
+func (x *ConfigEntry) GetWithheld() bool {
+	if x != nil && x.Withheld != nil {
+		return *x.Withheld
+	}
+	return false
+}
+
 type GetConfigRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Consistency   Consistency            `protobuf:"varint,3,opt,name=consistency,proto3,enum=rollcall.goclient.Consistency" json:"consistency,omitempty"`
 	MinRevision   uint64                 `protobuf:"varint,4,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
+	AllowWithheld bool                   `protobuf:"varint,5,opt,name=allow_withheld,json=allowWithheld,proto3" json:"allow_withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -297,6 +306,13 @@ func (x *GetConfigRequest) GetMinRevision() uint64 {
 		return x.MinRevision
 	}
 	return 0
+}
+
+func (x *GetConfigRequest) GetAllowWithheld() bool {
+	if x != nil {
+		return x.AllowWithheld
+	}
+	return false
 }
 
 type GetConfigResponse struct {
@@ -360,6 +376,7 @@ type ListConfigRequest struct {
 	MinRevision   uint64                 `protobuf:"varint,5,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
 	PageSize      uint32                 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	AfterKey      string                 `protobuf:"bytes,7,opt,name=after_key,json=afterKey,proto3" json:"after_key,omitempty"`
+	AllowWithheld bool                   `protobuf:"varint,8,opt,name=allow_withheld,json=allowWithheld,proto3" json:"allow_withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +458,13 @@ func (x *ListConfigRequest) GetAfterKey() string {
 		return x.AfterKey
 	}
 	return ""
+}
+
+func (x *ListConfigRequest) GetAllowWithheld() bool {
+	if x != nil {
+		return x.AllowWithheld
+	}
+	return false
 }
 
 type ListConfigResponse struct {
@@ -1102,6 +1126,7 @@ type WatchConfigRequest struct {
 	ResumeRevision uint64                 `protobuf:"varint,3,opt,name=resume_revision,json=resumeRevision,proto3" json:"resume_revision,omitempty"`
 	ClusterId      string                 `protobuf:"bytes,4,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Instance       string                 `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
+	AllowWithheld  bool                   `protobuf:"varint,6,opt,name=allow_withheld,json=allowWithheld,proto3" json:"allow_withheld,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1169,6 +1194,13 @@ func (x *WatchConfigRequest) GetInstance() string {
 		return x.Instance
 	}
 	return ""
+}
+
+func (x *WatchConfigRequest) GetAllowWithheld() bool {
+	if x != nil {
+		return x.AllowWithheld
+	}
+	return false
 }
 
 type WatchConfigResponse struct {
@@ -1253,6 +1285,7 @@ type ConfigHistoryRequest struct {
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Consistency   Consistency            `protobuf:"varint,3,opt,name=consistency,proto3,enum=rollcall.goclient.Consistency" json:"consistency,omitempty"`
 	BeforeVersion uint64                 `protobuf:"varint,4,opt,name=before_version,json=beforeVersion,proto3" json:"before_version,omitempty"`
+	AllowWithheld bool                   `protobuf:"varint,5,opt,name=allow_withheld,json=allowWithheld,proto3" json:"allow_withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1313,6 +1346,13 @@ func (x *ConfigHistoryRequest) GetBeforeVersion() uint64 {
 		return x.BeforeVersion
 	}
 	return 0
+}
+
+func (x *ConfigHistoryRequest) GetAllowWithheld() bool {
+	if x != nil {
+		return x.AllowWithheld
+	}
+	return false
 }
 
 type ConfigHistoryResponse struct {
@@ -1515,7 +1555,7 @@ var File_rollcall_goclient_config_proto protoreflect.FileDescriptor
 
 const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\n" +
-	"\x1erollcall/goclient/config.proto\x12\x11rollcall.goclient\x1a rollcall/goclient/registry.proto\"\xbd\x03\n" +
+	"\x1erollcall/goclient/config.proto\x12\x11rollcall.goclient\x1a rollcall/goclient/registry.proto\"\xeb\x03\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x14\n" +
@@ -1532,17 +1572,20 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\adeleted\x18\f \x01(\bR\adeleted\x12\x12\n" +
 	"\x04lock\x18\r \x01(\bR\x04lock\x12&\n" +
 	"\fconsul_flags\x18\x0e \x01(\tH\x00R\vconsulFlags\x88\x01\x01\x12\x17\n" +
-	"\x04held\x18\x0f \x01(\bH\x01R\x04held\x88\x01\x01B\x0f\n" +
+	"\x04held\x18\x0f \x01(\bH\x01R\x04held\x88\x01\x01\x12\x1f\n" +
+	"\bwithheld\x18\x10 \x01(\bH\x02R\bwithheld\x88\x01\x01B\x0f\n" +
 	"\r_consul_flagsB\a\n" +
-	"\x05_held\"\xa7\x01\n" +
+	"\x05_heldB\v\n" +
+	"\t_withheld\"\xce\x01\n" +
 	"\x10GetConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12@\n" +
 	"\vconsistency\x18\x03 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12!\n" +
-	"\fmin_revision\x18\x04 \x01(\x04R\vminRevision\"\x84\x01\n" +
+	"\fmin_revision\x18\x04 \x01(\x04R\vminRevision\x12%\n" +
+	"\x0eallow_withheld\x18\x05 \x01(\bR\rallowWithheld\"\x84\x01\n" +
 	"\x11GetConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x124\n" +
-	"\x05entry\x18\x02 \x01(\v2\x1e.rollcall.goclient.ConfigEntryR\x05entry\"\x85\x02\n" +
+	"\x05entry\x18\x02 \x01(\v2\x1e.rollcall.goclient.ConfigEntryR\x05entry\"\xac\x02\n" +
 	"\x11ListConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +
@@ -1550,7 +1593,8 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\vconsistency\x18\x04 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12!\n" +
 	"\fmin_revision\x18\x05 \x01(\x04R\vminRevision\x12\x1b\n" +
 	"\tpage_size\x18\x06 \x01(\rR\bpageSize\x12\x1b\n" +
-	"\tafter_key\x18\a \x01(\tR\bafterKey\"\x9d\x01\n" +
+	"\tafter_key\x18\a \x01(\tR\bafterKey\x12%\n" +
+	"\x0eallow_withheld\x18\b \x01(\bR\rallowWithheld\"\x9d\x01\n" +
 	"\x12ListConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x128\n" +
 	"\aentries\x18\x02 \x03(\v2\x1e.rollcall.goclient.ConfigEntryR\aentries\x12\x12\n" +
@@ -1613,26 +1657,28 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\x11TxnConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x12\x1a\n" +
-	"\bversions\x18\x03 \x03(\x04R\bversions\"\xae\x01\n" +
+	"\bversions\x18\x03 \x03(\x04R\bversions\"\xd5\x01\n" +
 	"\x12WatchConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12'\n" +
 	"\x0fresume_revision\x18\x03 \x01(\x04R\x0eresumeRevision\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x04 \x01(\tR\tclusterId\x12\x1a\n" +
-	"\binstance\x18\x05 \x01(\tR\binstance\"\xf7\x01\n" +
+	"\binstance\x18\x05 \x01(\tR\binstance\x12%\n" +
+	"\x0eallow_withheld\x18\x06 \x01(\bR\rallowWithheld\"\xf7\x01\n" +
 	"\x13WatchConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".rollcall.goclient.ConfigBatchKindR\x04kind\x12\x1f\n" +
 	"\vto_revision\x18\x03 \x01(\x04R\n" +
 	"toRevision\x128\n" +
 	"\aentries\x18\x04 \x03(\v2\x1e.rollcall.goclient.ConfigEntryR\aentries\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"\xaf\x01\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\"\xd6\x01\n" +
 	"\x14ConfigHistoryRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12@\n" +
 	"\vconsistency\x18\x03 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12%\n" +
-	"\x0ebefore_version\x18\x04 \x01(\x04R\rbeforeVersion\"\xa0\x01\n" +
+	"\x0ebefore_version\x18\x04 \x01(\x04R\rbeforeVersion\x12%\n" +
+	"\x0eallow_withheld\x18\x05 \x01(\bR\rallowWithheld\"\xa0\x01\n" +
 	"\x15ConfigHistoryResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x128\n" +
 	"\aentries\x18\x02 \x03(\v2\x1e.rollcall.goclient.ConfigEntryR\aentries\x12\x12\n" +

@@ -291,7 +291,8 @@ class ListConfigRequest(_message.Message):
     min_revision: int
     page_size: int
     after_key: str
-    def __init__(self, namespace: _Optional[str] = ..., prefix: _Optional[str] = ..., keys_only: _Optional[bool] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., min_revision: _Optional[int] = ..., page_size: _Optional[int] = ..., after_key: _Optional[str] = ...) -> None: ...
+    allow_withheld: bool
+    def __init__(self, namespace: _Optional[str] = ..., prefix: _Optional[str] = ..., keys_only: _Optional[bool] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., min_revision: _Optional[int] = ..., page_size: _Optional[int] = ..., after_key: _Optional[str] = ..., allow_withheld: _Optional[bool] = ...) -> None: ...
 
 class ListConfigResponse(_message.Message):
     header: ResponseHeader
@@ -337,7 +338,8 @@ class WatchConfigRequest(_message.Message):
     resume_revision: int
     cluster_id: str
     instance: str
-    def __init__(self, namespace: _Optional[str] = ..., prefix: _Optional[str] = ..., resume_revision: _Optional[int] = ..., cluster_id: _Optional[str] = ..., instance: _Optional[str] = ...) -> None: ...
+    allow_withheld: bool
+    def __init__(self, namespace: _Optional[str] = ..., prefix: _Optional[str] = ..., resume_revision: _Optional[int] = ..., cluster_id: _Optional[str] = ..., instance: _Optional[str] = ..., allow_withheld: _Optional[bool] = ...) -> None: ...
 
 class WatchConfigResponse(_message.Message):
     header: ResponseHeader
@@ -589,7 +591,8 @@ class ConfigEntry(_message.Message):
     lock: bool
     consul_flags: str
     held: bool
-    def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ..., flags: _Optional[int] = ..., version: _Optional[int] = ..., create_revision: _Optional[int] = ..., modify_revision: _Optional[int] = ..., secret: _Optional[bool] = ..., identity: _Optional[str] = ..., origin: _Optional[str] = ..., time_ms: _Optional[int] = ..., reason: _Optional[str] = ..., deleted: _Optional[bool] = ..., lock: _Optional[bool] = ..., consul_flags: _Optional[str] = ..., held: _Optional[bool] = ...) -> None: ...
+    withheld: bool
+    def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ..., flags: _Optional[int] = ..., version: _Optional[int] = ..., create_revision: _Optional[int] = ..., modify_revision: _Optional[int] = ..., secret: _Optional[bool] = ..., identity: _Optional[str] = ..., origin: _Optional[str] = ..., time_ms: _Optional[int] = ..., reason: _Optional[str] = ..., deleted: _Optional[bool] = ..., lock: _Optional[bool] = ..., consul_flags: _Optional[str] = ..., held: _Optional[bool] = ..., withheld: _Optional[bool] = ...) -> None: ...
 
 class FollowOpen(_message.Message):
     query: ResolveRequest

@@ -85,7 +85,7 @@ export class KeyPaths implements PathHandler {
     });
     const record = replica.state.table(configTableName).get(scope, key);
     if (record === undefined) return { status: 404, body: '', index };
-    if (access.auditsReads) access.readKeys('ConfigGet', caller, namespace, [configKeyOf(record)]);
+    if (access.guardsSecrets) access.readKeys('ConfigGet', caller, namespace, [configKeyOf(record)]);
     if (parameters.has('raw')) return { index, body: configVersionOf(record.value).value };
     await work.reserve(record.value.length);
     return this.#response([record], this.#waiting.at(record.modifyRevision));
@@ -112,7 +112,7 @@ export class KeyPaths implements PathHandler {
     const secrets: ConfigKey[] = [];
     const rowOf = (record: TableRecord): TableRecord => {
       if (!hasValues) return { ...record, value: noValue };
-      if (access.auditsReads && configVersionOf(record.value).isSecret) secrets.push(configKeyOf(record));
+      if (access.guardsSecrets && configVersionOf(record.value).isSecret) secrets.push(configKeyOf(record));
       valueBytes += record.value.length;
       if (valueBytes <= countedValueBytesMax) work.retain(record.value.length);
       return record;

@@ -2,6 +2,7 @@ import type { GuardedMethod } from '../../auth/permissions.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
+import { releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 import type { Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
@@ -27,11 +28,13 @@ import type {
   ConfigHistoryRequest,
   DeleteConfigRequest,
   GetConfigRequest,
+  KeyReading,
   KeysResponse,
   ListConfigRequest,
   PutConfigResponse,
   PutConfigRequest,
   RollbackConfigRequest,
+  ShownKey,
   TxnConfigResponse,
   TxnConfigRequest,
   WatchConfigRequest,
@@ -110,11 +113,15 @@ export class ConfigApi {
     return this.#read('ConfigHistory', request, caller, `${namespace}/${key}`, () => {
       const keys: ConfigKey[] = [];
       let bytes = 0;
+      // An earlier version may have the value that has become secret since, as may the release that brought it.
+      const released = releasedKeyOf(key);
+      let isSecret = released !== undefined && configKeyIn(this.#table, namespace, released)?.isSecret === true;
       for (const version of configVersionsIn(this.#table, namespace, key).toReversed()) {
+        isSecret ||= version.isSecret;
         if (beforeVersion > 0 && version.version >= beforeVersion) continue;
         bytes += entryBytes(version);
         if (bytes > apiLimits.pageBytesMax) return { keys, more: true };
-        keys.push(version);
+        keys.push({ ...version, isSecret: isSecret && !version.isDeleted });
       }
       return { keys, more: false };
     });
@@ -149,12 +156,12 @@ export class ConfigApi {
 
   /** Runs until the signal is aborted; rejects if the watch cannot continue. */
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncGenerator<ConfigBatch, void> {
-    const { instance, namespace } = request;
+    const { instance } = request;
     const batches =
       instance === undefined
         ? this.#watches.open(watchedKeys(request), request, caller, signal)
         : inParts(this.#watches.open(watchedSettings(request, instance), request, caller, signal));
-    return this.#options.access.auditsReads ? this.#audited(batches, namespace, caller) : batches;
+    return this.#shownBatches(batches, request, caller);
   }
 
   get #table(): ReturnType<Replica['state']['table']> {
@@ -171,15 +178,33 @@ export class ConfigApi {
     );
   }
 
-  async *#audited(
+  async *#shownBatches(
     batches: AsyncIterable<ConfigBatch>,
-    namespace: string,
+    request: KeyReading,
     caller: Caller,
   ): AsyncGenerator<ConfigBatch, void> {
     for await (const batch of batches) {
-      this.#options.access.readKeys('ConfigWatch', caller, namespace, batch.entries);
-      yield batch;
+      yield { ...batch, entries: this.#shown('ConfigWatch', request, caller, batch.entries) };
     }
+  }
+
+  /** Throws at a secret that the caller may not see, unless it can tell a withheld value from an empty one. */
+  #shown(
+    method: GuardedMethod,
+    { allowWithheld = false, namespace }: KeyReading,
+    caller: Caller,
+    keys: readonly ConfigKey[],
+  ): readonly ShownKey[] {
+    const { access } = this.#options;
+    const isWithheld = ({ isSecret, key }: ConfigKey): boolean =>
+      allowWithheld && isSecret && !access.seesSecret(caller, namespace, key);
+    access.readKeys(
+      method,
+      caller,
+      namespace,
+      keys.filter((key) => !isWithheld(key)),
+    );
+    return keys.map((key) => (isWithheld(key) ? { ...key, value: noValue, isWithheld: true } : key));
   }
 
   async #changeOne(
@@ -208,7 +233,7 @@ export class ConfigApi {
 
   #read(
     method: GuardedMethod,
-    request: Freshness & { readonly namespace: string; readonly keysOnly?: boolean },
+    request: Freshness & KeyReading & { readonly keysOnly?: boolean },
     caller: Caller,
     target: string,
     read: () => Omit<KeysResponse, 'header'>,
@@ -217,9 +242,9 @@ export class ConfigApi {
     return admission.run('read', caller, async () => {
       await untilFresh(replica, request);
       access.check(method, caller, () => [target]);
-      const found = read();
-      if (request.keysOnly !== true) access.readKeys(method, caller, request.namespace, found.keys);
-      return { header: readHeader(replica, request.consistency), ...found };
+      const { keys, more } = read();
+      const shown = request.keysOnly === true ? keys : this.#shown(method, request, caller, keys);
+      return { header: readHeader(replica, request.consistency), keys: shown, more };
     });
   }
 

@@ -9,15 +9,25 @@ export interface KeyName {
   readonly key: string;
 }
 
-export interface GetConfigRequest extends KeyName, Freshness {}
+export interface KeyReading {
+  readonly namespace: string;
+  /** A secret that the caller may not see loses its value, and does not fail the call. */
+  readonly allowWithheld?: boolean;
+}
+
+/** A key in a response. */
+export interface ShownKey extends ConfigKey {
+  readonly isWithheld?: true;
+}
+
+export interface GetConfigRequest extends KeyName, KeyReading, Freshness {}
 
 export interface ConfigHistoryRequest extends GetConfigRequest {
   /** 0: from the newest version on. */
   readonly beforeVersion: number;
 }
 
-export interface ListConfigRequest extends Freshness {
-  readonly namespace: string;
+export interface ListConfigRequest extends KeyReading, Freshness {
   readonly prefix: string;
   readonly keysOnly: boolean;
   readonly pageSize: number;
@@ -55,8 +65,7 @@ export interface RollbackConfigRequest extends ConfigChange {
   readonly ifVersion: number | undefined;
 }
 
-export interface WatchConfigRequest extends ResumedWatch {
-  readonly namespace: string;
+export interface WatchConfigRequest extends KeyReading, ResumedWatch {
   readonly prefix: string;
   /** The id of the instance whose settings to send. Default: the stored keys. */
   readonly instance?: string | undefined;
@@ -64,11 +73,11 @@ export interface WatchConfigRequest extends ResumedWatch {
 
 export interface KeysResponse {
   readonly header: Header;
-  readonly keys: readonly ConfigKey[];
+  readonly keys: readonly ShownKey[];
   readonly more: boolean;
 }
 
-export type ConfigBatch = TableBatch<ConfigKey>;
+export type ConfigBatch = TableBatch<ShownKey>;
 
 export type PutConfigResponse = WithHeader<wire.PutConfigResponse>;
 

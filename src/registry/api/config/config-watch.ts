@@ -26,7 +26,17 @@ export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedT
     method: 'ConfigWatch',
     target: `${namespace}/${prefix}*`,
     fromRecord: configKeyOf,
-    fromChange: (change, table) => changedKey(table, namespace, change),
+    fromChange: (change, table) => {
+      const changed = changedKey(table, namespace, change);
+      if (changed.isSecret || changed.isDeleted) return changed;
+      // A watch may resume from before the value became secret.
+      const isLater = ({ isSecret, modifyRevision }: ConfigKey): boolean =>
+        isSecret && modifyRevision > change.revision;
+      const isPresent = configKeyIn(table, namespace, change.id)?.modifyRevision === change.revision;
+      return isPresent
+        ? changed
+        : { ...changed, isSecret: configVersionsIn(table, namespace, change.id).some(isLater) };
+    },
     isUnwritten: (table) => !hasSetting(table, namespace, prefix),
     bytesOf: entryBytes,
   };

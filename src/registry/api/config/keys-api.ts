@@ -13,10 +13,12 @@ import {
 } from '../../../core/state-machine/tables/config-commands.ts';
 import {
   configKeyIn,
+  configKeysIn,
   configVersionsIn,
   configTableName,
   heldScope,
 } from '../../../core/state-machine/tables/config-table.ts';
+import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
 import {
   type KeySession,
   keySessionIn,
@@ -27,6 +29,7 @@ import {
 import {
   isReadStep,
   type KeyStep,
+  ownKeys,
   readSteps,
   stepLimits,
   type StepsCommand,
@@ -91,7 +94,7 @@ export class KeysApi {
     const { access } = this.#options;
     const { namespace } = request;
     const response = await this.#make(request, caller);
-    if (!access.auditsReads) return response;
+    if (!access.guardsSecrets) return response;
     // A row does not say whether its key is secret. A key that the transaction has deleted still has its versions.
     const table = this.#table;
     const read = response.rows.filter(({ value }) => value.length > 0);
@@ -128,6 +131,13 @@ export class KeysApi {
       method: 'ConfigTxn',
       services: () => {
         if (reads.length > 0) access.check('ConfigGet', caller, () => reads);
+        // Before the write, since a rejection must change nothing.
+        access.checkSecrets(
+          'ConfigTxn',
+          caller,
+          namespace,
+          this.#returnedKeys(namespace, steps).take(stepLimits.scannedMax),
+        );
         return writes;
       },
       target: others.length === 0 ? first : `${first} and ${others.length} more`,
@@ -136,6 +146,17 @@ export class KeysApi {
     await needFeature(replica, 'key', 'key-sessions');
     const command = this.#commandOf(namespace, steps);
     return (await this.#excessBelowLevel9(command, caller, subject)) ?? this.#write(command, caller, subject);
+  }
+
+  *#returnedKeys(namespace: string, steps: readonly KeyStep[]): Generator<ConfigKey> {
+    for (const step of steps.filter((each) => returnsValues([each]))) {
+      if ('prefix' in step) {
+        yield* configKeysIn(this.#table, namespace, step.prefix, '').filter(({ key }) => !ownKeys.test(key));
+      } else {
+        const found = configKeyIn(this.#table, namespace, step.key);
+        if (found !== undefined) yield found;
+      }
+    }
   }
 
   /** Catch up first: the empty state of a joining member knows of no restore. */

@@ -31,10 +31,11 @@ import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
 // Parses configuration requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export function parseGetConfig(bytes: Uint8Array): GetConfigRequest {
-  const { consistency, min_revision: minRevision, ...name } = decodeRequest(tables.GetConfigRequest, bytes).values;
+  const { values } = decodeRequest(tables.GetConfigRequest, bytes);
+  const { allow_withheld: allowWithheld, consistency, min_revision: minRevision, ...name } = values;
   // Clients look for the schema and the release of every key, even of the longest.
   const { namespace } = nameOf({ ...name, key: name.key.replace(/(?<=.)\/\.(?:schema|next)$/, '') });
-  return { namespace, key: name.key, consistency: consistencyOf(consistency), minRevision };
+  return { namespace, key: name.key, consistency: consistencyOf(consistency), minRevision, allowWithheld };
 }
 
 export function parseListConfig(bytes: Uint8Array): ListConfigRequest {
@@ -51,6 +52,7 @@ export function parseListConfig(bytes: Uint8Array): ListConfigRequest {
     minRevision: values.min_revision,
     pageSize: pageSize || apiLimits.listPageSizeMax,
     afterKey,
+    allowWithheld: values.allow_withheld,
   };
 }
 
@@ -62,7 +64,7 @@ export function parsePutConfig(bytes: Uint8Array): PutConfigRequest {
   if (ifAbsent && ifVersion !== 0) throw invalidField('if_absent', 'must not be set together with if_version');
   return {
     namespace,
-    operation: { kind: 'put', key, value, flags, isSecret: secrecyOf(values, ifVersion !== 0) },
+    operation: { kind: 'put', key, value, flags, isSecret: secrecyOf(values) },
     ifVersion: ifAbsent ? 0 : ifVersion || undefined,
     ...causeOf(values),
   };
@@ -79,15 +81,14 @@ export function parseTxnConfig(bytes: Uint8Array): TxnConfigRequest {
   const count = compare.length + Math.max(then.length, otherwise.length);
   const { operationsMax } = configTableLimits;
   if (count > operationsMax) throw invalidField('then', `makes ${count} steps, at most ${operationsMax} are allowed`);
-  const compared = new Set(compare.map((each) => each.values.key));
   return {
     namespace: checkedNamespace('namespace', namespace),
     compare: compare.map((each, i) => ({
       key: checkedKey(`compare[${i}].key`, each.values.key),
       version: each.values.version,
     })),
-    then: operationsOf('then', then, compared),
-    otherwise: operationsOf('otherwise', otherwise, new Set()),
+    then: operationsOf('then', then),
+    otherwise: operationsOf('otherwise', otherwise),
     ...causeOf(values),
   };
 }
@@ -99,13 +100,20 @@ export function parseWatchConfig(bytes: Uint8Array): WatchConfigRequest {
   checkClusterId('cluster_id', clusterId);
   const instance = values.instance || undefined;
   if (instance !== undefined) checkInstanceId('instance', instance);
-  return { namespace: checkedNamespace('namespace', namespace), prefix, resumeRevision, clusterId, instance };
+  return {
+    namespace: checkedNamespace('namespace', namespace),
+    prefix,
+    resumeRevision,
+    clusterId,
+    instance,
+    allowWithheld: values.allow_withheld,
+  };
 }
 
 export function parseConfigHistory(bytes: Uint8Array): ConfigHistoryRequest {
   const { values } = decodeRequest(tables.ConfigHistoryRequest, bytes);
-  const { before_version: beforeVersion, consistency, ...name } = values;
-  return { ...nameOf(name), consistency: consistencyOf(consistency), minRevision: 0, beforeVersion };
+  const { allow_withheld: allowWithheld, before_version: beforeVersion, consistency, ...name } = values;
+  return { ...nameOf(name), consistency: consistencyOf(consistency), minRevision: 0, beforeVersion, allowWithheld };
 }
 
 export function parseRollbackConfig(bytes: Uint8Array): RollbackConfigRequest {
@@ -116,19 +124,12 @@ export function parseRollbackConfig(bytes: Uint8Array): RollbackConfigRequest {
 
 type Operation = Decoded<MessageTable & (typeof tables.TxnConfigRequest.fields.then)['table']>;
 
-/** @param hasRead The write depends on the key's version. Released commands make a key plain in that way. */
-function secrecyOf(
-  { keep_secret: keep, secret }: Pick<Operation['values'], 'keep_secret' | 'secret'>,
-  hasRead: boolean,
-): Secrecy {
-  return secret || ((keep ?? (secret === undefined && !hasRead)) && 'keep');
+/** Released libraries send `secret: false` beside `keep_secret` for a write that says nothing about secrecy. */
+function secrecyOf({ keep_secret: keep, secret }: Pick<Operation['values'], 'keep_secret' | 'secret'>): Secrecy {
+  return secret === true || ((secret === undefined || keep === true) && 'keep');
 }
 
-function operationsOf(
-  field: string,
-  operations: readonly Operation[],
-  compared: ReadonlySet<string>,
-): ConfigOperation[] {
+function operationsOf(field: string, operations: readonly Operation[]): ConfigOperation[] {
   const keys = new Set<string>();
   return operations.map(({ values }, i): ConfigOperation => {
     const path = `${field}[${i}]`;
@@ -141,7 +142,7 @@ function operationsOf(
       throw invalidField(joinPath(path, 'delete'), 'must not be set together with a value');
     if (values.delete) return { kind: 'delete', key };
     checkKeyValue(joinPath(path, 'value'), value);
-    const isSecret = secrecyOf(values, compared.has(key));
+    const isSecret = secrecyOf(values);
     if (values.exact_flags) return { kind: 'put-exact', key, value, flags, isSecret };
     if (typeof flags === 'bigint') throw invalidField(joinPath(path, 'flags'), 'is above 2^53 - 1; set exact_flags');
     return { kind: 'put', key, value, flags, isSecret };

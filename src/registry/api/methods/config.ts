@@ -6,8 +6,7 @@ import {
   writeWatchConfigResponse,
 } from '../../../gen/responses.ts';
 import { isLock } from '../../../core/state-machine/tables/config-table.ts';
-import type { ConfigKey } from '../../../core/state-machine/tables/config-types.ts';
-import type { ConfigBatch, KeysResponse } from '../config/config-types.ts';
+import type { ConfigBatch, KeysResponse, ShownKey } from '../config/config-types.ts';
 import {
   parseConfigHistory,
   parseDeleteConfig,
@@ -100,7 +99,7 @@ function toPage({ header, keys, more }: KeysResponse): ListConfigResponse {
 }
 
 /** On a hot path: listing the fields is faster than spreading them. */
-function toEntry(key: ConfigKey): ConfigEntry {
+function toEntry(key: ShownKey): ConfigEntry {
   const lock = isLock(key);
   return {
     key: key.key,
@@ -118,5 +117,6 @@ function toEntry(key: ConfigKey): ConfigEntry {
     lock,
     consulFlags: key.hold !== undefined && key.flags !== 0 ? String(key.flags) : undefined,
     held: lock ? key.hold?.leaseId !== 0 : undefined,
+    withheld: key.isWithheld,
   };
 }

@@ -158,14 +158,16 @@ interface ReviewProps extends KeyFormProps {
 function Review({ draft, isHidden = false, namespace, onBack, present, release, warning }: ReviewProps) {
   const { key, secret, share, value } = draft;
   const replaced = release ? release.next : present;
+  // A box that was never ticked is no request to reveal anything, such as the release of a secret.
+  const wanted = secret || (present?.secret || replaced?.secret ? false : undefined);
   const put = (reason: string): Promise<unknown> => {
     const condition = present ? { ifVersion: present.version } : { ifAbsent: true };
     const flags = keptFlags(present);
-    return call('config/put', { namespace, key, value: base64Of(value), secret, flags, reason, ...condition });
+    return call('config/put', { namespace, key, value: base64Of(value), secret: wanted, flags, reason, ...condition });
   };
   const putRelease = (reason: string): Promise<void> =>
     changeRelease({ namespace, key, present, next: release?.next, reason }, [
-      { key: nextKeyOf(key), value: base64Of(value), secret, flags: share },
+      { key: nextKeyOf(key), value: base64Of(value), secret: wanted, flags: share },
     ]);
   const save = async (reason: string): Promise<void> => {
     try {

@@ -46,7 +46,7 @@ export function useKeys(namespace: string, prefix: string): Keys {
   const listed = useRef<Listed>({ pages: 0, end: undefined });
   const begin = async (stopped: AbortSignal): Promise<{ first: ListedKeys; path: string }> => {
     const list = (afterKey: string): Promise<KeysResponse> =>
-      call('config/list', { namespace, prefix, pageSize, afterKey });
+      call('config/list', { namespace, prefix, pageSize, afterKey, allowWithheld: true });
     const first = await list('');
     const entries = [...first.entries];
     let { more } = first;
@@ -76,7 +76,7 @@ export function useKey(namespace: string, name: string): Live<readonly ConfigJso
   const names = [name, nextKeyOf(name)];
   const begin = async (): Promise<{ first: KeysEvent; path: string }> => {
     const get = (key: string): Promise<Reply & { readonly entry?: ConfigJson }> =>
-      call('config/get', { namespace, key });
+      call('config/get', { namespace, key, allowWithheld: true });
     const first = await get(name);
     const next = await get(nextKeyOf(name));
     const entries = [first, next].flatMap(({ entry }) => entry ?? []);
@@ -88,7 +88,7 @@ export function useKey(namespace: string, name: string): Live<readonly ConfigJso
 }
 
 function watchPath(namespace: string, prefix: string): string {
-  return `config/watch?${new URLSearchParams({ namespace, prefix })}`;
+  return `config/watch?${new URLSearchParams({ namespace, prefix, allowWithheld: 'true' })}`;
 }
 
 /** Returns the watch path that resumes after a response's revision. */

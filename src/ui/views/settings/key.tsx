@@ -19,13 +19,15 @@ export function Key({ name, namespace }: { readonly namespace: string; readonly 
   const watched = useKey(namespace, name);
   const next = watched.value?.find(({ key }) => key === nextKeyOf(name));
   const options = watched.trouble ? {} : { everyMs: 500, revision: watched.value };
-  const history = useCall<{ entries: readonly ConfigJson[] }>('config/history', { namespace, key: name }, options);
+  const request = { namespace, key: name, allowWithheld: true };
+  const history = useCall<{ entries: readonly ConfigJson[] }>('config/history', request, options);
   // The watch covers a prefix, so it is denied to a user who may read only this key.
   const trouble = history.trouble ?? (isDenied(watched.trouble) ? undefined : watched.trouble);
   const [isRevealed, setRevealed] = useState(false);
   const versions = history.value?.entries ?? [];
   const present = versions[0]?.deleted ? undefined : versions[0];
-  const isHidden = [next, ...versions].some((each) => each?.secret) && !isRevealed;
+  const isWithheld = [next, ...versions].some((each) => each?.withheld);
+  const isHidden = isWithheld || ([next, ...versions].some((each) => each?.secret) && !isRevealed);
   const state: KeyState = { namespace, name, present, next, isHidden };
   const mayChange = useMay('CONFIGURE', [`${namespace}/${name}`]) && history.value !== undefined;
   const mayRelease =
@@ -57,7 +59,8 @@ export function Key({ name, namespace }: { readonly namespace: string; readonly 
     >
       <Card title="Value">
         <div class="padded">
-          {isHidden && (
+          {isWithheld && <p class="quiet">This key has a secret, which your role does not show.</p>}
+          {isHidden && !isWithheld && (
             <button type="button" onClick={() => setRevealed(true)}>
               Show the secret value
             </button>
