@@ -9,7 +9,6 @@ import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { inBatches } from './batches.ts';
 import { withoutHeaderValues } from './check-headers.ts';
 import type { ReconcileFlags } from './reconcile.ts';
-import { warnOfUnrelayed } from './unrelayed.ts';
 import { applyLimits } from './apply-limits.ts';
 import type { Declared } from './apply-file.ts';
 import type { CliContext, CliIo } from '../context.ts';
@@ -151,7 +150,6 @@ async function applyFiles(context: CliContext, flags: ApplyFlags): Promise<numbe
   // This compares nothing, so it needs only the permission to register.
   await withRetryNotices(context, async (client) => {
     await applyAll(client, context, batchesOf(declarations.instances));
-    await warnOfUnrelayed(client, context.output, declarations.instances);
   });
   return exitCodes.ok;
 }

@@ -15,7 +15,6 @@ import { Permissions } from './permissions.ts';
 import { isWrite, type Job, type Plan, planOf } from './plan.ts';
 import { printReport } from './report.ts';
 import { isChange, type Step } from './steps.ts';
-import { warnOfUnrelayed } from './unrelayed.ts';
 import { problemOf } from '../../domain/released-texts.ts';
 
 export interface ReconcileFlags {
@@ -45,7 +44,6 @@ export async function reconcile(
   // A run without a change takes no lock, since that would make a revision.
   if (isDiff || !plan.steps.some((step) => isWrite(step, job))) {
     await printReport(context.output, { ...plan, source, isDiff, pending: 0 });
-    await warnOfUnrelayed(client, context.output, declarations.instances);
     if (isDiff) await warnOfFailures(job, context, plan);
     else await checkConfirmed(job, context, plan.steps);
     checkReadable(job, context, plan);
@@ -126,7 +124,6 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
   const pending = plan.steps.filter((step) => isChange(step) && !done.has(objectText(step))).length;
   await printReport(output, { steps, source: job.source, isDiff: false, pending, unpruned: plan.unpruned });
   if (failure === undefined) {
-    await warnOfUnrelayed(job.client, output, job.declarations.instances);
     await checkConfirmed(job, context, steps);
     checkReadable(job, context, plan);
     return checkUnblocked(steps);

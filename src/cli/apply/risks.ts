@@ -57,7 +57,7 @@ export async function withRisks(
   steps: readonly Step[],
   stored: StoredPolicies,
 ): Promise<Step[]> {
-  const { tlsRiskOf } = await import('../../server/request-rules.ts');
+  const { enforcingRiskOf, tlsRiskOf } = await import('../../server/request-rules.ts');
   const risks = new Map<Step, string | undefined>();
   await mapConcurrently(guardedServices(steps, stored), async (service) => {
     const { callers, name, rule, secure } = service;
@@ -66,8 +66,10 @@ export async function withRisks(
       risks.set(secure, tlsRiskOf(name.service, rule?.mode ?? 'open', secure.policy?.tls?.certificate ?? ''));
       if (risks.get(secure) === undefined) tls = secure.policy?.tls;
     }
-    if (callers && isChange(callers) && !force)
-      risks.set(callers, await ruleRiskOf(client, { ...service, tls }, callers.policy?.callers ?? undefined));
+    if (!callers || !isChange(callers)) return;
+    const next = callers.policy?.callers ?? undefined;
+    const risk = enforcingRiskOf(name.service, rule, next, tls);
+    risks.set(callers, risk ?? (force ? undefined : await ruleRiskOf(client, { ...service, tls }, next)));
   });
   return steps.map((step) => {
     const risk = risks.get(step);

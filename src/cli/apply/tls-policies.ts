@@ -1,5 +1,4 @@
 // A TLS policy and the rule for callers decide together whether xDS callers get through. Members judge one at a time.
-import { objectText } from '../../domain/applied.ts';
 import type { CallerRule } from '../../domain/security/caller-rule.ts';
 import { mapConcurrently } from './batches.ts';
 import type { StoredPolicies } from './policies.ts';
@@ -21,9 +20,6 @@ export async function withTlsPolicies(
     if (!secure || !rule) return;
     const risk = isChange(secure) ? await riskOf(previewing, service, secure, rule) : undefined;
     if (risk !== undefined) revised.set(secure, rejectedStep(secure, risk));
-    // Members store this pair, so a dump may have it.
-    else if (rule.mode === 'enforce' && secure.policy?.tls && !secure.policy.tls.certificate)
-      revised.set(secure, { ...secure, warnings: [`warning: ${objectText(secure)}: ${lacksCertificate}`] });
   });
   return steps.map((step) => revised.get(step) ?? step);
 }

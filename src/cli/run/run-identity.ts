@@ -117,8 +117,9 @@ export class RunIdentity {
     await this.#keeper.start();
     const { files, paths, rule } = this.#keeper;
     if (this.#relays.length === 0) {
-      if (rule !== undefined && rule.mode !== 'open')
-        this.#warn(`the service has the mode ${rule.mode}, so calls with an identity fail here; add --relay`);
+      // Under `enforce`, the members reject the instance.
+      if (rule?.mode === 'report')
+        this.#warn(`the service has the mode report, so calls with an identity fail here; add --relay`);
     } else if (files.current && !ownCertificateOf(files.current).isForServers) {
       throw new IdentityError('the certificate is not valid for a server', 'issue it with the usage serverAuth');
     }

@@ -198,7 +198,7 @@ const security = {
   ),
   'callers-rejected': warning(
     0,
-    'A relay has rejected a caller within a minute.',
+    'A relay has rejected a caller within a minute, or xDS callers have no client certificate for an enforced rule.',
     'see `rollcall callers SERVICE`; give the caller an identity and allow it, or stop it',
   ),
   'instances-unprotected': warning(

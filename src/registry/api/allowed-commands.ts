@@ -6,6 +6,7 @@ import type { Replica } from '../../core/replica/types.ts';
 import type { Command, CommandBody, CommandResult, CommandRejection } from '../../core/state-machine/types.ts';
 import { hasAlias } from './alias-marker.ts';
 import { needFeature } from './caught-up.ts';
+import { checkRelayed } from './issuer/relay-guard.ts';
 import { instancesIn, neededFeature } from './needed-feature.ts';
 import { printedName, rejectionError } from './rejection.ts';
 import type { Caller } from './types.ts';
@@ -63,6 +64,7 @@ export async function executeAllowed(
   const needed = neededFeature(body, replica.state.featureLevel);
   if (needed !== undefined) await needFeature(replica, needed.field, needed.feature, needed.value);
   const allowedAt = subject && access.check(subject.method, caller, subject.services);
+  checkRelayed(replica.state, body);
   const guard = allowedAt === undefined ? {} : { allowedAt };
   const result = await executeFor(caller, replica, { actor, origin, reason, requestId, ...guard, body });
   if (subject !== undefined && subject.target !== '' && result.kind !== 'refused') {

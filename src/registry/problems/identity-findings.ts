@@ -87,6 +87,14 @@ export function* ruleFindings({ clusterId, state }: Replica, view: ServiceView):
       yield finding('rule-restored', { target, title, evidence: `its mode is ${policy.mode}, and ${evidence}` });
     }
     if (policy.mode === 'open') continue;
+    if (policy.mode === 'enforce' && policyOf(table, 'tls', name)?.policy.certificate === '') {
+      yield finding('callers-rejected', {
+        target,
+        name: 'secure',
+        title: `${shortName(target)} rejects its xDS callers`,
+        evidence: 'its rule is enforced, but `rollcall secure` names no client certificate',
+      });
+    }
     const { exposed, unrelayedEndpoints, withoutRelay } = relayedInstances(view, name);
     const parts = [
       ...(withoutRelay.length > 0 ? [`no relay, so calls with TLS fail: ${someOf(withoutRelay)}`] : []),

@@ -181,6 +181,15 @@ it('rejects other callers, says why, and still passes the checks of the members'
   expect(reports.map(({ instance }) => instance.check?.path)).toEqual(['/.rollcall/health', '/.rollcall/health']);
 });
 
+it('stops a program that would serve without a relay', async () => {
+  const port = await closedPort();
+  const script = `require('node:net').createServer().listen(${port}, '127.0.0.1')`;
+  const words = ['run', 'pay', '--endpoint', `main=http://127.0.0.1:${port}`, '--', process.execPath, '-e', script];
+  const run = new RollcallProcess(words, await cluster.environmentOf('pay'));
+  expect([await run.exitCode, run.stderr]).toEqual([exitCodes.usage, expect.stringContaining('it has no relay')]);
+  await expect(fetch(`http://127.0.0.1:${port}/`)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
+});
+
 it('shows a mere reader no caller that it may not read, unless the rule lists it', async () => {
   await cluster.environmentOf('reader');
   const shownWith = async (...rules: string[]): Promise<string[]> => {

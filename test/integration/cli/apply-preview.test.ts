@@ -264,11 +264,12 @@ it('keeps the client certificate of xDS callers while the same run enforces the 
   }
 });
 
-it('warns of a TLS policy without a client certificate beside an enforced rule, and accepts it as in a dump', async () => {
+it('does not enforce a rule beside a TLS policy without a client certificate', async () => {
   const text = 'policies: [{ service: db, secure: { trust: ca }, callers: { mode: enforce, allow: [web] } }]';
-  const result = await run('apply -f - -n fresh --output json', 'merge', text);
-  expect(outcomesOf(listedBy(result))).toEqual({ 'callers fresh/db': 'created', 'secure fresh/db': 'created' });
-  expect(result.stderr).toContain('warning: secure fresh/db: the enforced rule would reject xDS callers');
+  for (const flags of ['--diff --force', '--force']) {
+    const result = await run(`apply -f - -n fresh --output json ${flags}`, 'merge', text);
+    expect(outcomesOf(listedBy(result))).toEqual({ 'callers fresh/db': 'blocked', 'secure fresh/db': 'created' });
+  }
 });
 
 it.each(['open', 'report', 'enforce'])(
@@ -297,32 +298,6 @@ it('judges a TLS policy by a rule that its files lack, and warns of it in `rollc
   }
   const { exitCode, stderr } = await run('secure db --trust ca -n apart', 'merge');
   expect([exitCode, stderr]).toEqual([0, expect.stringContaining('which have no relay: a;')]);
-});
-
-it('warns of instances without a relay, if the caller may read their rule', async () => {
-  const text = (service: string): string =>
-    `instances: [{ service: ${service}, id: a, endpoints: [m=tcp://127.0.0.1:1] }]`;
-  for (const [service, mode] of Object.entries({ db: 'enforce', web: 'open' }))
-    await run(
-      'apply -f - -n bare',
-      'merge',
-      `policies: [{ service: ${service}, callers: { mode: ${mode}, allow: [a] } }]`,
-    );
-  for (const [flags, who, exitCode] of [
-    ['--diff', 'reader', 9],
-    ['', 'keyless', 0],
-    ['--source git', 'merge', 0],
-  ] as const) {
-    expect(await run(`apply -f - -n bare ${flags}`, who, text('db'))).toMatchObject({
-      exitCode,
-      stderr: expect.stringContaining('warning: bare/db has the mode enforce') as string,
-    });
-    expect((await run(`apply -f - -n bare ${flags}`, who, text('web'))).stderr).not.toContain('warning');
-  }
-  const denied = vi.spyOn(IdentityOrders.prototype, 'callers');
-  const { exitCode, stderr } = await run('apply -f - -n bare', 'registrar', text('db'));
-  expect([exitCode, stderr]).toEqual([0, '0 registered, 0 replaced, 1 unchanged\n']);
-  expect(denied).not.toHaveBeenCalled();
 });
 
 it('warns a reviewer that the merge would lock itself out', async () => {

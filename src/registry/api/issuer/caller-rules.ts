@@ -36,7 +36,7 @@ export function completedRule(given: GivenRule, name: ServiceName, clusterDomain
   };
 }
 
-export interface Surroundings extends Omit<Relayed, 'unrelayedEndpoints'> {
+export interface Surroundings extends Relayed {
   /** Of this cluster. */
   readonly clusterId: string;
   readonly seen: readonly SeenCaller[];
@@ -54,7 +54,7 @@ export function riskOf(
   next: CallerRule | undefined,
   surroundings: Surroundings,
 ): string | undefined {
-  const { behind, clusterId, exposed, identities, silentMembers, withoutRelay } = surroundings;
+  const { behind, clusterId, exposed, identities, silentMembers, unrelayedEndpoints, withoutRelay } = surroundings;
   if (next === undefined) {
     if (identities.size === 0) return undefined;
     return `the relays of these instances would accept nobody: ${someOf([...identities.keys()])}; start them without \`--relay\``;
@@ -83,6 +83,9 @@ export function riskOf(
     return `callers would expect ${next.identity}, but ${other[0]} has ${other[1] || 'no identity'}; set \`--identity\`, or correct its certificate`;
   }
   if (next.mode === 'report') return undefined;
+  if (unrelayedEndpoints.length > 0) {
+    return `these endpoints have no relay: ${someOf(unrelayedEndpoints)}; restart the instances with \`--relay NAME=PORT\`, or \`NAME=none\``;
+  }
   if (exposed.length > 0) {
     return `the programs of these instances also listen beyond loopback: ${someOf(exposed)}; make them listen on 127.0.0.1`;
   }
@@ -115,8 +118,22 @@ function callersRiskOf(
 /** Why a TLS policy would make calls fail. @param certificate That of its callers; empty: none, or no policy. */
 export function tlsRiskOf(service: string, mode: CallerRule['mode'], certificate: string): string | undefined {
   if (mode !== 'enforce' || certificate !== '') return undefined;
-  const why = `${service} would reject its xDS callers, which would present no certificate`;
-  return `${why}; name their client certificate, or set the mode report first`;
+  return `${rejectsXdsText(service)}; name their client certificate, or set the mode report first`;
+}
+
+/** Why the step to `enforce` would make xDS calls fail. A rule that is already enforced can always withdraw callers. */
+export function enforcingRiskOf(
+  service: string,
+  present: CallerRule | undefined,
+  next: CallerRule | undefined,
+  tls: { readonly certificate?: string | undefined } | null | undefined,
+): string | undefined {
+  if (next?.mode !== 'enforce' || present?.mode === 'enforce' || !tls || tls.certificate) return undefined;
+  return `${rejectsXdsText(service)}; first name it with \`rollcall secure --client-certificate\`, or \`clientCertificate\` in your files`;
+}
+
+function rejectsXdsText(service: string): string {
+  return `${service} would reject its xDS callers, which would present no certificate`;
 }
 
 /**

@@ -33,7 +33,7 @@ import { tableChange } from '../table-change.ts';
 import type { MapEdge } from '../map/map-types.ts';
 import { checkCapacity } from '../traffic/policies.ts';
 import type { Caller } from '../types.ts';
-import { completedRule, returnedRule, riskOf } from './caller-rules.ts';
+import { completedRule, enforcingRiskOf, returnedRule, riskOf } from './caller-rules.ts';
 import { securedEdges } from './edge-security.ts';
 import type {
   ForgetProgramsRequest,
@@ -198,10 +198,13 @@ export class IdentityApi {
       if (rule === undefined && (present?.policy.mode !== 'open' || present.policy.clusterId !== replica.clusterId)) {
         throw invalidField('rule', `cannot be removed while ${service} may be protected; set the mode open first`);
       }
+      const tls = policyOf(this.#table, 'tls', request)?.policy;
+      const xdsRisk = enforcingRiskOf(service, present?.policy, rule, tls);
+      if (xdsRisk !== undefined) throw new RollcallError('CALLS_AT_RISK', xdsRisk);
       if (!force) {
         const instances = relayedInstances(view, request);
         const { services, ...rest } = await this.sightings.gather(target, revision, instances.identities.size);
-        const [seen, hasTlsPolicy] = [services.get(target) ?? [], policyOf(this.#table, 'tls', request) !== undefined];
+        const [seen, hasTlsPolicy] = [services.get(target) ?? [], tls !== undefined];
         const surroundings = {
           ...instances,
           ...rest,
