@@ -428,9 +428,11 @@ describe('the page', () => {
     const rules = [
       { verbs, service: 'web' },
       { verbs: [...verbs, 'VERB_CONFIGURE'], key: 'default/web/nginx.conf' },
+      { verbs, key: 'viewed/*' },
     ];
     await post('access/put-role', { role: { name: 'reader', rules, identities: ['token:reader'] } });
     await setKey('web/.schema', 'false');
+    await post('config/put', { namespace: 'viewed', key: 'pin', value: btoa('1234'), secret: true });
     await post('access/set-enforcement', { enforcement: 'ENFORCEMENT_ON' });
     await page.goto(`${url(1)}/ui/`);
     await page.getByLabel('Token').fill(token);
@@ -456,6 +458,9 @@ describe('the page', () => {
     await expectText('Version 4 (current)');
     await page.reload();
     await expectText('Version 4 (current)');
+    await open('configuration/viewed', 1);
+    await page.getByRole('link', { name: 'pin', exact: true }).click();
+    await expectText('This key has a secret, which your role does not show.');
     await act(page, 'Sign out');
     await page.reload();
     await page.getByLabel('Token').waitFor();

@@ -90,6 +90,14 @@ describe('a watch of keys', () => {
     },
   );
 
+  it('replays a plain value as secret if it has become one since', async () => {
+    const double = new ConfigDouble();
+    await double.put('a', 'first');
+    for (const secret of [false, true, false]) await double.put('a', 'hunter2', { secret });
+    const { entries } = await next(double, double.watch({ resumeRevision: 1 }));
+    expect(entries.map(({ isSecret }) => isSecret)).toEqual([true, true, false]);
+  });
+
   it('sends a large set in parts of configWatchPartBytesMax, as of one revision', async () => {
     const double = new ConfigDouble();
     const value = new Uint8Array(configWatchPartBytesMax);
