@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { readdir, readFile, readlink } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { isLinux } from '../../base/system-platform.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
@@ -21,6 +21,7 @@ import { claimPort } from '../../relay/port-claim.ts';
 import { Relay } from '../../relay/relay.ts';
 import { type CliContext, clockOf } from '../context.ts';
 import { identityFailure } from '../secure-calls/keeper-options.ts';
+import { socketsOf } from './port-owner.ts';
 import { listeners } from '../../relay/listeners.ts';
 import { downReason } from './down-reason.ts';
 import { type NetworkCheck, runCheck } from './local-check.ts';
@@ -296,9 +297,4 @@ async function publicPorts(pid: number): Promise<number[]> {
 async function descendantsOf(pid: string): Promise<string[]> {
   const children = (await readFile(`/proc/${pid}/task/${pid}/children`, 'latin1').catch(() => '')).match(/\d+/g) ?? [];
   return [...children, ...(await Promise.all(children.map(descendantsOf))).flat()];
-}
-
-async function socketsOf(pid: string): Promise<string[]> {
-  const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
-  return Promise.all(descriptors.map((each) => readlink(`/proc/${pid}/fd/${each}`).catch(() => '')));
 }

@@ -39,8 +39,6 @@ export function withVariables(plan: RunPlan, variables: Readonly<Record<string, 
 export const runTimes = {
   /** Timeout of the port probe before the command starts. */
   lookBeforeMs: 200,
-  /** If the port was already in use, how long to wait for the command to fail before registering it. */
-  settleMs: 3_000,
   /** Initial interval between readiness checks. */
   readyIntervalMs: 200,
   /** After this long, the check is called at its usual interval. */

@@ -12,6 +12,7 @@ import { addressOf, runCheck, targetOf } from './local-check.ts';
 import { ChildCommand } from './child-command.ts';
 import { type CliContext, clockOf, type PassedSignal, typedName } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
+import { isForeign, socketsAt } from './port-owner.ts';
 import type { Change, RunConfig } from './run-config.ts';
 import { drainInstance } from './run-drain.ts';
 import type { RunIdentity } from './run-identity.ts';
@@ -47,7 +48,9 @@ export class Supervisor {
   #failures = 0;
   /** The command was ready, or need not be. */
   #ready = false;
-  /** A check target that responded before the command started, so the check may be reaching another process. */
+  /** The sockets at which a check passed before the command started, by port. */
+  readonly #older = new Map<number, readonly string[]>();
+  /** A check target at which another process responds. */
   #other: string | undefined;
   /** Thrown at the end instead of returning the exit code of the command. */
   #failure: Error | undefined;
@@ -212,21 +215,31 @@ export class Supervisor {
   /** If something responds before the command runs, it is another process, and would be registered by mistake. */
   async #probeBeforeStart(): Promise<void> {
     // Skip script checks: they can do anything, and may depend on the command.
-    const ports = this.#plan.readiness.filter(({ kind }) => kind !== 'script');
-    const responses = await Promise.all(ports.map((check) => runCheck(check, runTimes.lookBeforeMs)));
-    const open = ports[responses.indexOf(undefined)];
-    if (open === undefined) return;
-    this.#other = targetOf(open);
-    this.#warn(
-      `${this.#other} answers before ${this.#commandName} is started: if another process uses that port, choose ` +
-        'another port; otherwise choose a --check that only the command answers',
-    );
+    const checks = this.#plan.readiness.filter((check) => check.kind !== 'script');
+    const responses = await Promise.all(checks.map((check) => runCheck(check, runTimes.lookBeforeMs)));
+    for (const open of checks.filter((_, i) => responses[i] === undefined)) {
+      const sockets = await socketsAt(addressOf(open).port);
+      // The command's own socket can be told from these, once that process has left or shares the port.
+      this.#older.set(addressOf(open).port, sockets);
+      this.#other = targetOf(open);
+      if (sockets.length > 0) continue;
+      const hint = 'stop that process, or choose another port; if it is a proxy of the command, use --check-command';
+      throw new CliError(exitCodes.other, `${this.#other} answers before ${this.#commandName} is started`, hint);
+    }
+  }
+
+  /** Like `#check`, but it also fails if the response comes from another program. */
+  async #checkReady(check: Check, timeoutMs: number): Promise<{ readonly why: string } | undefined> {
+    const failure = await this.#check(check, timeoutMs);
+    if (failure !== undefined || check.kind === 'script') return failure;
+    const { port } = addressOf(check);
+    if (!(await isForeign(port, this.#older.get(port) ?? [], this.#plan.environment))) return undefined;
+    this.#other = targetOf(check);
+    return { why: `another process answers at ${this.#other}; if it is a proxy of the command, use --check-command` };
   }
 
   async #supervise(): Promise<void> {
     const passed = await this.#untilReady();
-    // Give the command time to fail on the busy port, so that it does not replace the live instance's registration.
-    if (this.#other !== undefined) await this.#pause(runTimes.settleMs);
     if (this.#isEnding) return;
     this.#ready = true;
     await Promise.all([this.#presence.join(), this.#watchHealth(), this.#probeAdvertised(passed)]);
@@ -242,7 +255,7 @@ export class Supervisor {
     const startedMs = this.#clock.monotonicMs();
     let isReported = false;
     while (readiness.length > 0 && !isOver()) {
-      const responses = await Promise.all(readiness.map((check) => this.#check(check, checkTimeoutMs)));
+      const responses = await Promise.all(readiness.map((check) => this.#checkReady(check, checkTimeoutMs)));
       if (responses.includes(undefined)) return readiness[responses.indexOf(undefined)];
       const waitedMs = this.#clock.monotonicMs() - startedMs;
       if (isOver()) return undefined;

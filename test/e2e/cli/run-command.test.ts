@@ -98,10 +98,23 @@ describe('rollcall run', () => {
     expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ...cluster.environment })} 0 `);
   });
 
-  it('warns if the port is in use before the command starts', async () => {
-    const { process: each } = run('process.exit(0)', { args: ['--check', `tcp://${cluster.servers}`] });
-    await each.says(`${cluster.servers} answers before`);
-    expect(await each.exitCode).toBe(0);
+  it('does not register a port that answered before the command started', async () => {
+    const { service, process: each } = run('setInterval(() => {}, 1_000)', {
+      args: ['--check', `tcp://${cluster.servers}`, '--start-timeout', '1s'],
+    });
+    expect(await each.exitCode).toBe(7);
+    expect(each.stderr).toContain(`another process answers at ${cluster.servers}`);
+    expect(await instanceOf(service)).toBeUndefined();
+  });
+
+  it('does not register a port that the command of another run has taken since', async () => {
+    const late = run(`console.error('port ' + process.env.PORT); setInterval(() => {}, 1_000)`);
+    await late.process.says('port ');
+    const [, PORT = ''] = /port (\d+)/.exec(late.process.stderr) ?? [];
+    const args = ['--endpoint', `main=http://127.0.0.1:${PORT}`, '--no-drain', '--', process.execPath, '-e', listening];
+    await runCommand('owner', args, { PORT }).process.says('rollcall: registered');
+    await late.process.says('is not ready: ');
+    expect(await instanceOf(late.service)).toBeUndefined();
   });
 
   it('forwards other signals and stays registered', async () => {

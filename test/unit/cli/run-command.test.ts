@@ -151,12 +151,21 @@ describe('the instance of rollcall run', () => {
 
   it('is not replaced by a second run that finds the port in use', async () => {
     const first = await h.registered();
+    h.onStart = (child) => (child.healthy = false);
     const second = h.run();
-    await h.net.elapse(2_900);
+    await h.net.elapse(60_000);
     h.child.exit(98);
     expect(await second.exitCode).toBe(98);
     expect(second.stderr).toContain(' is left as it was: server exited with 98, and another process answers at ');
     expect(first.stderr + second.stderr).not.toMatch(/took over|no longer registered/);
+  });
+
+  it('starts no command at a port in use, where the system does not show whose it is', async () => {
+    await h.registered();
+    h.showsSockets = false;
+    const second = h.run();
+    expect([await second.exitCode, h.children.length]).toEqual([1, 1]);
+    expect(second.stderr).toContain('127.0.0.1:1 answers before server is started');
   });
 
   it('is registered again after a second run has taken its id and failed', async () => {

@@ -5,6 +5,7 @@ import { runCli } from '../../../src/cli/program.ts';
 import { ChildCommand, type ChildOptions } from '../../../src/cli/run/child-command.ts';
 import * as localCheck from '../../../src/cli/run/local-check.ts';
 import { LockGuard } from '../../../src/cli/run/lock-runner.ts';
+import * as portOwner from '../../../src/cli/run/port-owner.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance } from '../../../src/client/types.ts';
 import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
@@ -60,6 +61,8 @@ export class RunHarness {
   readonly checkTimes: number[] = [];
   /** When the guard of a lock would kill the command. */
   guardDeadlineMs = 0;
+  /** As Linux does. */
+  showsSockets = true;
   onStart: (child: FakeChild) => unknown = () => undefined;
 
   static async start(): Promise<RunHarness> {
@@ -85,6 +88,14 @@ export class RunHarness {
         ? undefined
         : { why: 'refused' };
     });
+    const socketsAt = (port: number): string[] =>
+      this.children.flatMap((each, i) =>
+        this.showsSockets && each.running && each.healthy && each.port === port ? `${i}` : [],
+      );
+    vi.spyOn(portOwner, 'socketsAt').mockImplementation(async (port) => socketsAt(port));
+    vi.spyOn(portOwner, 'isForeign').mockImplementation(
+      async (port, older) => older.length > 0 && socketsAt(port).every((each) => older.includes(each)),
+    );
     vi.spyOn(LockGuard.prototype, 'allow').mockImplementation((ms) => {
       this.guardDeadlineMs = Math.max(this.guardDeadlineMs, this.nowMs + ms);
     });
