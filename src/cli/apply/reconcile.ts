@@ -48,7 +48,8 @@ export async function reconcile(
     else await checkConfirmed(job, context, plan.steps);
     checkReadable(job, context, plan);
     checkUnblocked(plan.steps);
-    return plan.steps.some((step) => isChange(step) || (isDiff && step.isDrift)) ? exitCodes.different : exitCodes.ok;
+    if (!isDiff) checkPruned(plan.steps);
+    return plan.steps.some((step) => isChange(step) || step.isDrift) ? exitCodes.different : exitCodes.ok;
   }
   await checkMayWrite(job, plan);
   const lock = await lockSource(job, context, flags.source);
@@ -126,7 +127,8 @@ async function applyPlan(job: Job, context: CliContext, first: Plan): Promise<vo
   if (failure === undefined) {
     await checkConfirmed(job, context, steps);
     checkReadable(job, context, plan);
-    return checkUnblocked(steps);
+    checkUnblocked(steps);
+    return checkPruned(steps);
   }
   if (!(failure instanceof CliError)) throw failure;
   throw new CliError(failure.exitCode, `${failure.message}; a second run applies the rest`, failure.hint, failure);
@@ -170,6 +172,17 @@ function checkReadable({ source }: Job, { output }: CliContext, { isIncomplete, 
   if (!isIncomplete) return output.message(`warning: ${message}; if they are another team's, choose another name`);
   const hint = 'let an administrator add that to your role, or prune the source once';
   throw new CliError(exitCodes.denied, message, hint, { reason: 'PERMISSION_DENIED', code: 'PERMISSION_DENIED' });
+}
+
+/** A pipeline must learn that a removed role, for example, still works. */
+function checkPruned(steps: readonly Step[]): void {
+  const kept = steps.filter(({ isDrift }) => isDrift);
+  const [first] = kept;
+  if (first === undefined) return;
+  const message = `--prune has kept ${counted(kept.length, 'object')} that the files do not declare`;
+  throw new CliError(exitCodes.conflict, message, `${objectText(first)}: ${first.note}`, {
+    reason: 'CHANGED_MEANWHILE',
+  });
 }
 
 function checkUnblocked(steps: readonly Step[]): void {

@@ -13,7 +13,7 @@ export interface Step extends Comparison {
   readonly digest: string | undefined;
   /** The record while the change is in flight. A killed run leaves it, so it fits the content before and after. */
   readonly interimDigest: string | undefined;
-  /** A dropped object is kept, but counts as a difference: somebody has changed it, or another caller would remove it. */
+  /** A dropped object is kept, although it still belongs to the source. */
   readonly isDrift: boolean;
 }
 
@@ -64,7 +64,14 @@ export function stepOf(comparison: Comparison, ownership: Ownership): Step {
 /** What becomes of a change that a member rejects, because it would make calls fail. */
 export function rejectedStep(step: Step, risk: string): Step {
   const note = `${risk}${step.kind === 'callers' ? ', or accept the risk with --force' : ''}`;
-  return { ...step, outcome: step.place ? 'blocked' : 'kept', note, digest: undefined, interimDigest: undefined };
+  return {
+    ...step,
+    outcome: step.place ? 'blocked' : 'kept',
+    note,
+    digest: undefined,
+    interimDigest: undefined,
+    isDrift: !step.place,
+  };
 }
 
 /** Whether the present content is the one of the record. */
@@ -121,7 +128,12 @@ function ofDropped(
   if (other !== undefined)
     return { outcome: 'kept', note: `the source ${other.source} has applied it too`, digest: '' };
   if (obstacle !== undefined && (obstacle.isFinal || !force))
-    return { outcome: 'kept', note: obstacle.text, digest: obstacle.isForeign ? '' : undefined };
+    return {
+      outcome: 'kept',
+      note: obstacle.text,
+      digest: obstacle.isForeign ? '' : undefined,
+      isDrift: !obstacle.isForeign,
+    };
   if (!force && !hasApplied(record, comparison))
     return { outcome: 'kept', note: 'it has changed since the last apply; remove it with --force', isDrift: true };
   return { outcome: 'removed', note: isForAuthor ? `if ${author} applies these files` : '', digest: '' };
