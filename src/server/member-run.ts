@@ -220,6 +220,10 @@ export class MemberRun {
       replicaObserver: {
         event: (event) => this.#event(event),
         late: (kind, ms) => this.#metrics.raftLatenessSeconds.observe({ kind }, ms / 1_000),
+        taskFailed: (error) => {
+          this.#facts.incidents.note('internal-errors', 'a leader task has failed with an internal error', '');
+          logger.error({ err: error }, 'a leader task failed with an internal error');
+        },
         fatal: (error) => this.fail(error),
       },
       grpcObserver: new GrpcTelemetry(telemetry),

@@ -290,6 +290,7 @@ export class Member {
             options.replicaObserver.event(event);
           },
           late: (kind, ms) => options.replicaObserver.late?.(kind, ms),
+          taskFailed: (error) => options.replicaObserver.taskFailed(error),
           fatal: (error) => options.replicaObserver.fatal(error),
         },
         times,

@@ -73,6 +73,7 @@ export function openMember({ onLeading, onFatal, ...options }: OpenMemberOptions
       event: (event) => {
         if (event.kind === 'feature-level' && event.level === supportedLevels.max) onLeading();
       },
+      taskFailed: onFatal,
       fatal: onFatal,
     },
     grpcObserver: silent,

@@ -101,6 +101,8 @@ export interface ReplicaObserver {
   event(event: ReplicaEvent): void;
   /** For metrics, called often: how late the consensus side was, ms. */
   late?(kind: LateKind, ms: number): void;
+  /** A leader task has a bug. The member continues. */
+  taskFailed(error: unknown): void;
   /**
    * The member cannot continue: a write has failed, data is corrupt, or an invariant is broken. End the process. Called
    * once.

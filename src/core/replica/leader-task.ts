@@ -1,3 +1,4 @@
+import { RollcallError } from '../../domain/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ApplyOutcome, CommandBody, CommandResult } from '../state-machine/types.ts';
 
@@ -26,14 +27,30 @@ export interface LeaderTaskContext {
    * term of the decision, it must name that term.
    */
   readonly propose: (body: CommandBody, reason: string) => Promise<CommandResult>;
+  /** Ends every promise of a task. The task must repeat the failed work later, if it is still due. */
+  readonly onError: (error: unknown) => void;
 }
 
+/** A task that fails on every tick must not flood the log. */
+const reportEveryMs = 10_000;
+
+/** Runs the tasks. A bug in one is reported, and ends no member: the next leader would meet it too. */
 export class LeaderTasks {
   readonly #all: readonly LeaderTask[];
+  readonly #tickMs: number;
+  readonly #report: (error: unknown) => void;
   #leading = false;
+  #nowMs = 0;
+  #reportedMs = -Infinity;
 
-  constructor(all: readonly LeaderTask[]) {
-    this.#all = all;
+  constructor(
+    parts: Omit<LeaderTaskContext, 'onError'>,
+    create: (context: LeaderTaskContext) => readonly LeaderTask[],
+    report: (error: unknown) => void,
+  ) {
+    this.#tickMs = parts.tickMs;
+    this.#report = report;
+    this.#all = create({ ...parts, onError: (error) => this.#failed(error) });
   }
 
   get leading(): boolean {
@@ -42,19 +59,37 @@ export class LeaderTasks {
 
   lead(term: number): void {
     this.#leading = true;
-    for (const task of this.#all) task.lead(term);
+    this.#each((task) => task.lead(term));
   }
 
   follow(): void {
     this.#leading = false;
-    for (const task of this.#all) task.follow();
+    this.#each((task) => task.follow());
   }
 
   applied(outcome: ApplyOutcome): void {
-    for (const task of this.#all) task.applied(outcome);
+    this.#each((task) => task.applied(outcome));
   }
 
   tick(nowTick: number, stalled: boolean): void {
-    for (const task of this.#all) task.tick(nowTick, stalled);
+    this.#nowMs = nowTick * this.#tickMs;
+    this.#each((task) => task.tick(nowTick, stalled));
+  }
+
+  #each(call: (task: LeaderTask) => void): void {
+    for (const task of this.#all) {
+      try {
+        call(task);
+      } catch (error) {
+        this.#failed(error);
+      }
+    }
+  }
+
+  #failed(error: unknown): void {
+    // Proposals fail whenever the leader changes.
+    if (error instanceof RollcallError || this.#nowMs - this.#reportedMs < reportEveryMs) return;
+    this.#reportedMs = this.#nowMs;
+    this.#report(error);
   }
 }

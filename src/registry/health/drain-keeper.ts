@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../domain/errors.ts';
 import { levelAllows } from '../../domain/feature-levels.ts';
 import { inTurns } from '../../base/in-turns.ts';
 import { everyService, isEveryService } from '../../domain/instances/host.ts';
@@ -91,10 +90,7 @@ export class DrainKeeper implements LeaderTask {
     if (ended.length === 0 && due.length === 0) return;
     this.#isBusy = true;
     this.#work(ended, due)
-      .catch((error: unknown) => {
-        // The next scan finds any unfinished work.
-        if (!(error instanceof RollcallError)) throw error;
-      })
+      .catch(this.#options.onError)
       .finally(() => {
         this.#isBusy = false;
       });

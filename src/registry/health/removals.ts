@@ -1,11 +1,10 @@
 import { failedCheckReason } from '../../domain/released-texts.ts';
-import { RollcallError } from '../../domain/errors.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { type CheckedInstance, type CheckedInstances, instanceKey } from './checked-instances.ts';
 import { isFailing } from './local-status.ts';
 
-export interface RemovalsOptions extends Pick<LeaderTaskContext, 'propose' | 'tickMs'> {
+export interface RemovalsOptions extends Pick<LeaderTaskContext, 'onError' | 'propose' | 'tickMs'> {
   readonly instances: CheckedInstances;
 }
 
@@ -69,9 +68,11 @@ export class Removals implements LeaderTask {
     }
     if (due.length === 0 || this.#isOutage()) return;
     this.#isBusy = true;
-    void this.#remove(due).finally(() => {
-      this.#isBusy = false;
-    });
+    this.#remove(due)
+      .catch(this.#options.onError)
+      .finally(() => {
+        this.#isBusy = false;
+      });
   }
 
   #note(instance: CheckedInstance): void {
@@ -101,16 +102,11 @@ export class Removals implements LeaderTask {
   }
 
   async #remove(due: readonly CheckedInstance[]): Promise<void> {
-    try {
-      for (const instance of due) {
-        // It may have recovered, or been removed for another of its checks.
-        if (!this.#failing.has(instance)) continue;
-        const { incarnation, name } = instance;
-        await this.#options.propose({ kind: 'deregister', name, incarnation }, failedCheckReason);
-      }
-    } catch (error) {
-      // Another member leads now.
-      if (!(error instanceof RollcallError)) throw error;
+    for (const instance of due) {
+      // It may have recovered, or been removed for another of its checks.
+      if (!this.#failing.has(instance)) continue;
+      const { incarnation, name } = instance;
+      await this.#options.propose({ kind: 'deregister', name, incarnation }, failedCheckReason);
     }
   }
 }

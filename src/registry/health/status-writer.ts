@@ -13,6 +13,7 @@ interface Waiting {
 export interface StatusWriterOptions {
   /** Writes a batch to the log. Rejects with RollcallError. */
   readonly commit: (results: readonly CheckResult[]) => Promise<unknown>;
+  readonly onError: (error: unknown) => void;
   /** Called when a status is not known to have been applied. */
   readonly onLost: (key: string) => void;
 }
@@ -63,7 +64,10 @@ export class StatusWriter {
         this.#end(this.#inFlight, undefined);
         this.flush();
       },
-      (error: RollcallError) => this.#end(this.#inFlight, error),
+      (error: RollcallError) => {
+        this.#options.onError(error);
+        this.#end(this.#inFlight, error);
+      },
     );
   }
 

@@ -5,7 +5,6 @@ import { type WarmUpMark, warmUpMarkOf } from '../../core/state-machine/codecs/v
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { policyTableName, warmUpMsOf } from '../../core/state-machine/tables/policy-table.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
-import { RollcallError } from '../../domain/errors.ts';
 import { serviceKey } from './drained-services.ts';
 import type { InstanceReader } from './state-follower.ts';
 
@@ -83,7 +82,9 @@ export class WarmUpKeeper implements LeaderTask {
     const due = this.#hasWritten ? all.filter((each) => this.#isDue(each, nowMs)) : all.slice(0, 1);
     if (due.length === 0) return;
     this.#isBusy = true;
-    void this.#mark(due).finally(() => (this.#isBusy = false));
+    this.#mark(due)
+      .catch(this.#context.onError)
+      .finally(() => (this.#isBusy = false));
   }
 
   #durationMs(name: ServiceName): number {
@@ -99,15 +100,10 @@ export class WarmUpKeeper implements LeaderTask {
 
   async #mark(due: readonly WarmingService[]): Promise<void> {
     const { propose } = this.#context;
-    try {
-      for (const service of due) {
-        await markDrained((body) => propose(body, 'a step of the warm-up'), service.name);
-        this.#hasWritten = true;
-        service.markedTick = this.#nowTick;
-      }
-    } catch (error) {
-      // The marks stay due, for this leader or the next.
-      if (!(error instanceof RollcallError)) throw error;
+    for (const service of due) {
+      await markDrained((body) => propose(body, 'a step of the warm-up'), service.name);
+      this.#hasWritten = true;
+      service.markedTick = this.#nowTick;
     }
   }
 }

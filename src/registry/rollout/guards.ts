@@ -15,7 +15,6 @@ import {
   type RoutePolicy,
 } from '../../core/state-machine/tables/policy-table.ts';
 import type { ChangeEvent } from '../../core/state-machine/types.ts';
-import { RollcallError } from '../../domain/errors.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { isCallable } from '../../domain/routing/callable-set.ts';
 import {
@@ -133,9 +132,9 @@ export class Guards {
     };
   }
 
-  /** The versions that have instances. */
+  /** The version of each registered instance. */
   versionsOf(name: ServiceName): string[] {
-    return [...new Set(this.#setOf(name).registered.map(({ version }) => version))];
+    return this.#setOf(name).registered.map(({ version }) => version);
   }
 
   leaderTask(context: LeaderTaskContext): LeaderTask {
@@ -155,10 +154,7 @@ export class Guards {
         if (this.#watched === undefined || isBusy || (nowTick - lastTick) * context.tickMs < roundMs) return;
         [lastTick, isBusy] = [nowTick, true];
         this.#round(context)
-          .catch((error: unknown) => {
-            // The evidence stays, so the next round tries again.
-            if (!(error instanceof RollcallError)) throw error;
-          })
+          .catch(context.onError)
           .finally(() => (isBusy = false));
       },
     };
@@ -234,30 +230,34 @@ export class Guards {
     return this.#options.view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll }).set;
   }
 
-  async #round({ propose }: LeaderTaskContext): Promise<void> {
+  async #round(context: LeaderTaskContext): Promise<void> {
     if (this.#watchAll().length === 0) return;
     const taken = new Map<string, ServiceCalls>();
     for (const each of await this.#options.calls.takeAll()) {
       const key = `${each.target} ${each.startTimeMs}`;
       taken.set(key, addCalls(taken.get(key), each));
     }
-    const bad = this.#watchAll().flatMap((watched) => {
+    // A guard that fails must not keep the others from their rollbacks.
+    const judge = async (watched: Watched): Promise<void> => {
       const evidence = this.#judge(watched, taken.get(`${serviceTarget(watched.record)} ${watched.guard.startTimeMs}`));
-      return evidence === undefined ? [] : { evidence, ...watched };
-    });
-    for (const { evidence, guard, record, reporters } of bad) {
-      const { namespace, revision, service } = record;
-      const reportedBy = reporters.length > 0 ? `; reported by ${reporters.join(', ')}` : '';
-      const policy: RoutePolicy = {
-        ...record.policy,
-        shares: this.#rolledBack(record, guard),
-        guard: { ...guard, state: 'rolled-back', evidence: evidence + reportedBy },
-      };
-      // The condition makes a change by hand win, and a second leader's rollback void.
-      const command = encodePolicyCommand({ kind: 'set-if', namespace, service, policy, revision });
-      await propose({ kind: 'change-table', table: policyTableName, command }, `rolled back: ${evidence}`);
-      await markDrained((body) => propose(body, 'a version was rolled back'), record);
-    }
+      if (evidence !== undefined) await this.#rollBack(context, watched, evidence);
+    };
+    await Promise.all(this.#watchAll().map((watched) => judge(watched).catch(context.onError)));
+  }
+
+  async #rollBack({ propose }: LeaderTaskContext, watched: Watched, evidence: string): Promise<void> {
+    const { guard, record, reporters } = watched;
+    const { namespace, revision, service } = record;
+    const reportedBy = reporters.length > 0 ? `; reported by ${reporters.join(', ')}` : '';
+    const policy: RoutePolicy = {
+      ...record.policy,
+      shares: this.#rolledBack(record, guard),
+      guard: { ...guard, state: 'rolled-back', evidence: evidence + reportedBy },
+    };
+    // The condition makes a change by hand win, and a second leader's rollback void.
+    const command = encodePolicyCommand({ kind: 'set-if', namespace, service, policy, revision });
+    await propose({ kind: 'change-table', table: policyTableName, command }, `rolled back: ${evidence}`);
+    await markDrained((body) => propose(body, 'a version was rolled back'), record);
   }
 
   /** The former route, unless none of its versions is left to take the calls. */

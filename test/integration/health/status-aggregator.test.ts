@@ -25,7 +25,15 @@ it('detects a probe failure again if a TTL report replaced it before it was writ
   const instances = new CheckedInstances();
   const state = (): Registry => ({ featureLevel: 6 }) as unknown as Registry;
   const random = new SeededRandom(1);
-  const verdicts = new StatusAggregator({ tickMs: 100, state, propose, random, instances, members: () => ['a'] });
+  const verdicts = new StatusAggregator({
+    tickMs: 100,
+    state,
+    propose,
+    onError: () => undefined,
+    random,
+    instances,
+    members: () => ['a'],
+  });
   instances.rereads();
   for (const name of [must(first, 'name'), must(web, 'name')]) {
     instances.put(name, viewOf(specOf('web', name.id, 80, checks)), undefined, true);

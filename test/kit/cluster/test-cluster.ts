@@ -24,7 +24,7 @@ checks: { networks: [127.0.0.0/8, '::1'] }`;
 
 /** A process may be killed, or refuse to start. A test that expects more gives its own `onExit`. */
 const crashSignals = new Set<NodeJS.Signals | null>(['SIGABRT', 'SIGBUS', 'SIGILL', 'SIGSEGV', 'SIGTRAP']);
-const crashLine = /"level":"fatal".*"err":/;
+const crashLine = /"level":"fatal".*"err":|a leader task failed/;
 
 /** The product's default, for tests of a frozen leader or a lost quorum. */
 export const fastElections = 'raft: { electionTicksMin: 10, electionTicksMax: 20 }\n';

@@ -180,6 +180,7 @@ export class MemoryCluster {
       storage,
       observer: {
         event: (event) => member.events.push(event),
+        taskFailed: (error) => member.fatal.push(error),
         fatal: (error) => member.fatal.push(error),
       },
       times,

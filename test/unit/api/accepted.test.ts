@@ -149,7 +149,8 @@ describe('the state machine accepts every character that the parsers accept', ()
     ] as const) {
       const text = 'a'.repeat(length);
       expect([length, outcome(() => deregisterCommand(bytes(text)))]).toEqual([length, expected]);
-      expect([length, stateTakes(make(text))]).toEqual([length, expected === 'taken']);
+      // The log cuts a reason, since members compose some from long names.
+      expect([length, stateTakes(make(text))]).toEqual([length, expected === 'taken' || name === 'reason']);
     }
   });
 });

@@ -154,10 +154,17 @@ describe('command codec', () => {
       const bytes = encodeCommand(fitting);
       expect(Buffer.from(encodeCommand(decodeCommand(bytes))).equals(bytes)).toBe(true);
     }
+    const long = `a${'😀'.repeat(100)}`;
+    const cut = long.slice(0, 127);
+    expect(decodeCommand(encodeCommand(grant({ reason: long, origin: long })))).toMatchObject({
+      reason: cut,
+      origin: cut,
+    });
+    expect(decodeCommand(encodeCommand(writeOf(1, { reason: long }))).body).toMatchObject({
+      operations: [{ reason: cut }],
+    });
     const breaks: Command[] = [
-      grant({ reason: 'r'.repeat(257) }),
       grant({ actor: `é${'é'.repeat(128)}` }),
-      grant({ origin: 'o'.repeat(257) }),
       grant({ requestId: 'x'.repeat(65) }),
       grant({ requestId: 'a b' }),
       command({ kind: 'grant-lease', ttlMs: commandLimits.ttlMsMax + 1 }),
@@ -180,7 +187,6 @@ describe('command codec', () => {
       writeOf(1_001),
       writeOf(0),
       writeOf(2, { name }),
-      writeOf(1, { reason: 'r'.repeat(257) }),
       writeOf(1, { name: { ...name, id: 'a/b' } }),
       command({ kind: 'write-session', sessionId: 1, attachment: 1, sequence: 0, operations: [operation(0)] }),
       command({ kind: 'write-session', sessionId: 1, attachment: 0, sequence: 1, operations: [operation(0)] }),

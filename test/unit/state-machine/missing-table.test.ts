@@ -130,6 +130,7 @@ it('drops an instance 15 minutes after its last passed check, or after an hour, 
     tickMs,
     state: () => driver.state,
     members: () => ['a'],
+    onError: (error) => expect.unreachable(String(error)),
     propose: async (body) => {
       const { result } = driver.apply(body, {}, { elapsedMs: nowMs - writtenMs });
       writtenMs = nowMs;

@@ -1,4 +1,3 @@
-import { RollcallError } from '../../../domain/errors.ts';
 import { encodeKeyCommand } from '../../state-machine/tables/config-commands.ts';
 import { configTableName } from '../../state-machine/tables/config-table.ts';
 import { keySessionIn, keySessionsIn } from '../../state-machine/tables/key-sessions.ts';
@@ -113,10 +112,7 @@ export class LockReleases implements LeaderTask {
       this.#inFlight.add(leaseId);
       this.#parts
         .propose({ kind: 'change-table', table, command: releaseOf(leaseId, term) }, reason)
-        .catch((error: unknown) => {
-          // The next tick tries again.
-          if (!(error instanceof RollcallError)) throw error;
-        })
+        .catch(this.#parts.onError)
         .finally(() => {
           if (this.#term === term) this.#inFlight.delete(leaseId);
         });

@@ -1,4 +1,3 @@
-import { RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import {
   encodeRetentionCommand,
@@ -22,21 +21,15 @@ const expireEveryMs = 5_000;
 export class HistoryLimiter implements LeaderTask {
   readonly #context: LeaderTaskContext;
   readonly #shortage: () => MemoryShortage | undefined;
-  readonly #onFatal: (error: unknown) => void;
   #leads = false;
   #isProposing = false;
   #nowMs = 0;
   #proposedMs = -Infinity;
   #shortMs = 0;
 
-  constructor(
-    context: LeaderTaskContext,
-    shortage: () => MemoryShortage | undefined,
-    onFatal: (error: unknown) => void,
-  ) {
+  constructor(context: LeaderTaskContext, shortage: () => MemoryShortage | undefined) {
     this.#context = context;
     this.#shortage = shortage;
-    this.#onFatal = onFatal;
   }
 
   lead(): void {
@@ -59,22 +52,22 @@ export class HistoryLimiter implements LeaderTask {
     if (shortage !== undefined) this.#shortMs = this.#nowMs;
     const state = this.#context.state();
     if (!levelAllows(state.featureLevel, 'history-limit')) return;
-    const { bytesMax, bytesMin, stepBytes } = retentionLimits;
+    const [{ bytesMax, bytesMin, stepBytes }, { onError }] = [retentionLimits, this.#context];
     const limit = retainedBytesMax(state.table(retentionTableName));
     const restedMs = this.#nowMs - this.#proposedMs;
     if (shortage === undefined) {
       const isDue = Math.min(restedMs, this.#nowMs - this.#shortMs) >= raiseEveryMs;
-      if (limit < bytesMax && isDue) void this.#propose(2 * limit, 1);
+      if (limit < bytesMax && isDue) this.#propose(2 * limit, 1).catch(onError);
     } else if (limit === bytesMin) {
-      if (restedMs >= expireEveryMs) void this.#propose(limit, 1);
+      if (restedMs >= expireEveryMs) this.#propose(limit, 1).catch(onError);
     } else if (shortage === 'full' || restedMs >= lowerEveryMs) {
       const wanted = shortage === 'full' ? bytesMin : Math.max(Math.floor(limit / 2), bytesMin);
-      void this.#propose(wanted, Math.ceil((limit - wanted) / stepBytes));
+      this.#propose(wanted, Math.ceil((limit - wanted) / stepBytes)).catch(onError);
     }
   }
 
   async #propose(wantedBytes: number, steps: number): Promise<void> {
-    const { propose, state } = this.#context;
+    const { onError, propose, state } = this.#context;
     const body = {
       kind: 'change-table',
       table: retentionTableName,
@@ -82,15 +75,10 @@ export class HistoryLimiter implements LeaderTask {
     } as const;
     const { storedBytes } = state();
     this.#isProposing = true;
-    const outcomes = await Promise.allSettled(
-      Array.from({ length: steps }, () => propose(body, 'memory of the voters')),
-    );
+    await Promise.all(Array.from({ length: steps }, () => propose(body, 'memory of the voters').catch(onError)));
     this.#isProposing = false;
     // One entry expires only some of the request ids, so continue at once while that frees data.
     const isExpiring = steps === 1 && wantedBytes === retentionLimits.bytesMin && state().storedBytes < storedBytes;
     this.#proposedMs = isExpiring ? -Infinity : this.#nowMs;
-    for (const outcome of outcomes) {
-      if (outcome.status === 'rejected' && !(outcome.reason instanceof RollcallError)) this.#onFatal(outcome.reason);
-    }
   }
 }

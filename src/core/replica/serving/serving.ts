@@ -6,7 +6,7 @@ import type { Command, CommandResult } from '../../state-machine/types.ts';
 import type { Forwarded } from '../../transport/types.ts';
 import type { ConsensusTurn } from '../consensus/consensus-turn.ts';
 import type { ConsensusPort, ConsensusStart } from '../consensus/consensus-port.ts';
-import { LeaderTasks, type LeaderTaskContext } from '../leader-task.ts';
+import { LeaderTasks } from '../leader-task.ts';
 import { weightOf } from '../entry-weight.ts';
 import type { ReplicaEvent } from '../events.ts';
 import { verifyStartupCache, saveStartupCache, unverifiedIndex } from '../cached-startup.ts';
@@ -103,25 +103,24 @@ export class Serving {
     this.leases = this.#makeLeases();
     this.operations = this.#makeOperations();
     this.#hashes = this.#makeHashes();
-    const task: LeaderTaskContext = {
-      tickMs: times.tickMs,
-      state: () => this.state.registry,
-      propose: (body, reason) => this.execute({ actor: 'system', origin: memberId, reason, requestId: '', body }),
-    };
-    this.#leaderTasks = new LeaderTasks([
-      this.leases,
-      new LockReleases(task, heldLocks),
-      new LockReleases(task, heldKeys),
-      this.#hashes,
-      this.fullDisk,
-      this.memory,
-      new HistoryLimiter(
-        task,
-        () => this.memory.shortage,
-        (error) => this.onFatal(error),
-      ),
-      ...(options.leaderTasks?.(task) ?? []),
-    ]);
+    this.#leaderTasks = new LeaderTasks(
+      {
+        tickMs: times.tickMs,
+        state: () => this.state.registry,
+        propose: (body, reason) => this.execute({ actor: 'system', origin: memberId, reason, requestId: '', body }),
+      },
+      (context) => [
+        this.leases,
+        new LockReleases(context, heldLocks),
+        new LockReleases(context, heldKeys),
+        this.#hashes,
+        this.fullDisk,
+        this.memory,
+        new HistoryLimiter(context, () => this.memory.shortage),
+        ...(options.leaderTasks?.(context) ?? []),
+      ],
+      (error) => options.observer.taskFailed(error),
+    );
     this.#requests = this.#makeRequests();
   }
 

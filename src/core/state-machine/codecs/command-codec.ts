@@ -31,7 +31,7 @@ import { assert } from '../../../base/assert.ts';
 import type { Shape } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly, expectFormat, readChoice } from '../../../base/encoding/strict-decode.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
-import { bodyShapes, chosenShape, commandLimits, shortText } from './command-shapes.ts';
+import { bodyShapes, chosenShape, commandLimits, displayText, shortText } from './command-shapes.ts';
 import { isRequestId } from '../names.ts';
 import type { Command, CommandBody, CommandKind } from '../types.ts';
 
@@ -43,8 +43,8 @@ const commandFormatOfChosen = 2;
 const commandFormatOfAllowed = 3;
 const kinds = Object.keys(bodyShapes) as CommandKind[];
 const actorShape = shortText(commandLimits.actorBytesMax, 'actor');
-const originShape = shortText(commandLimits.originBytesMax, 'origin');
-const reasonShape = shortText(commandLimits.reasonBytesMax, 'reason');
+const originShape = displayText(commandLimits.originBytesMax, 'origin');
+const reasonShape = displayText(commandLimits.reasonBytesMax, 'reason');
 
 // Reset before each use: a broken invariant may have left half a message in it.
 const writer = new WireWriter();

@@ -41,6 +41,16 @@ export function shortText(bytesMax: number, what: string): Shape<string> {
   });
 }
 
+/** A text that is only displayed. Members compose such texts from names of any length, so writing cuts it to fit. */
+export function displayText(bytesMax: number, what: string): Shape<string> {
+  const [shape, encoder, space] = [shortText(bytesMax, what), new TextEncoder(), new Uint8Array(bytesMax)];
+  return {
+    write: (writer, value) =>
+      shape.write(writer, value.length * 3 <= bytesMax ? value : value.slice(0, encoder.encodeInto(value, space).read)),
+    read: (reader) => shape.read(reader),
+  };
+}
+
 function above0(what: string): Shape<number> {
   return checked(varint, (value) => assert(value > 0, () => `command: ${what} 0`));
 }
@@ -89,7 +99,7 @@ function distinct<T extends { readonly name: InstanceName }>(item: Shape<T>): Sh
 const operation = variant<SessionOperation>('operation', {
   register: fields({ name, spec, restore: flag, ownIncarnation: varint }),
   update: fields({ name, spec, incarnation: varint }),
-  deregister: fields({ name, incarnation: varint, reason: shortText(commandLimits.reasonBytesMax, 'reason') }),
+  deregister: fields({ name, incarnation: varint, reason: displayText(commandLimits.reasonBytesMax, 'reason') }),
 });
 
 const expected = { name, ifRevision: varint };

@@ -1,4 +1,3 @@
-import { RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
@@ -147,10 +146,7 @@ export class SessionInvalidator implements LeaderTask {
       this.#inFlight.add(leaseId);
       this.#context
         .propose({ kind: 'revoke-lease', leaseId }, 'a check of the session has failed')
-        .catch((error: unknown) => {
-          // The next tick tries again.
-          if (!(error instanceof RollcallError)) throw error;
-        })
+        .catch(this.#context.onError)
         .finally(() => this.#inFlight.delete(leaseId));
     }
   }

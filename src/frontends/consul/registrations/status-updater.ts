@@ -2,7 +2,7 @@ import { printedName } from '../../../registry/api/rejection.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { InstanceReader } from '../../../registry/health/state-follower.ts';
-import type { LeaderTask } from '../../../core/replica/leader-task.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { updateAliases } from './aliases.ts';
 import { TooLarge } from '../body.ts';
@@ -19,7 +19,7 @@ const { signal } = new AbortController();
  * Updates alias checks and the services of a node when their source changes without a request of their owner, such as
  * by a failed probe. It indexes nothing until the state contains a Consul registration.
  */
-export class StatusUpdater implements LeaderTask, InstanceReader {
+export class StatusUpdater implements InstanceReader {
   readonly #options: RegistrationWriterOptions;
   /** Instances whose derived statuses may be out of date. */
   readonly #pending = new Map<string, InstanceName>();
@@ -40,20 +40,17 @@ export class StatusUpdater implements LeaderTask, InstanceReader {
     this.#isNeeded ||= hasConsulFields(view);
   }
 
-  lead(): void {
-    this.#isLeader = true;
-    this.#queuedAt = '';
+  leaderTask({ onError }: LeaderTaskContext): LeaderTask {
+    return {
+      lead: () => ([this.#isLeader, this.#queuedAt] = [true, '']),
+      follow: () => (this.#isLeader = false),
+      // The index of registrations reports the changes.
+      applied: () => undefined,
+      tick: () => this.#tick(onError),
+    };
   }
 
-  follow(): void {
-    this.#isLeader = false;
-  }
-
-  applied(): void {
-    // The index of registrations reports the changes.
-  }
-
-  tick(): void {
+  #tick(onError: LeaderTaskContext['onError']): void {
     if (!this.#isNeeded) return;
     const { access, replica } = this.#options;
     // Below feature level 9, the leader may run a version without this task.
@@ -80,7 +77,7 @@ export class StatusUpdater implements LeaderTask, InstanceReader {
     for (const [key, name] of this.#pending) {
       if (this.#inFlight === inFlightMax) return;
       this.#pending.delete(key);
-      void this.#update(this.#writer, name);
+      this.#update(this.#writer, name).catch(onError);
     }
   }
 

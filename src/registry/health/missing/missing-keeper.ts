@@ -1,4 +1,3 @@
-import { RollcallError } from '../../../domain/errors.ts';
 import type { MemberId } from '../../../core/raft/types.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
 import type { Replica } from '../../../core/replica/types.ts';
@@ -104,8 +103,11 @@ class Schedule {
     this.#readChanges(nowMs);
     this.#scan.step();
     this.#startChecks(nowMs);
-    for (const member of new Set(this.#running.values())) if (!this.#polled.has(member)) void this.#poll(member);
-    if (!this.#isWriting && (this.#updates.size > 0 || nowMs >= this.#nextMs.write)) void this.#write(nowMs);
+    const { onError } = this.#options;
+    for (const member of new Set(this.#running.values()))
+      if (!this.#polled.has(member)) this.#poll(member).catch(onError);
+    // The next check repeats a lost result.
+    if (!this.#isWriting && (this.#updates.size > 0 || nowMs >= this.#nextMs.write)) this.#write(nowMs).catch(onError);
   }
 
   #readChanges(nowMs: number): void {
@@ -202,9 +204,6 @@ class Schedule {
     this.#isWriting = true;
     try {
       await this.#options.propose({ kind: 'change-table', table: missingTableName, command }, 'check results');
-    } catch (error) {
-      // The next check repeats a lost result.
-      if (!(error instanceof RollcallError)) throw error;
     } finally {
       this.#isWriting = false;
     }

@@ -146,6 +146,7 @@ export class SimProcess implements ProcessTap {
       storage,
       observer: {
         event: (event) => this.#event(event),
+        taskFailed: fatal,
         fatal,
       },
       times: setup.times,
