@@ -130,6 +130,10 @@ export const featureLevels = {
   'secret-releases': 11,
   /** Every member marks the problems that a silence covers. */
   silences: 11,
+  /** A guard records that each step of its rollout needs the user's check. */
+  'guard-check': 12,
+  /** A new instance that members probe is not callable before its first check. */
+  'pending-checks': 12,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;
@@ -141,7 +145,7 @@ export const tablesLevel = 5;
 export const firstLevel = 1;
 
 /** The levels that this build supports. */
-export const supportedLevels: LevelRange = { min: firstLevel, max: 11 };
+export const supportedLevels: LevelRange = { min: firstLevel, max: 12 };
 
 /** The single gate for writing anything that an older build could not read. @param level The cluster's level. */
 export function levelAllows(level: number, feature: Feature): boolean {

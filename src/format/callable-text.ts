@@ -10,7 +10,7 @@ import { quoteIfNeeded } from './shell-quote.ts';
 function hindrances({ condition }: Instance): string[] {
   return [
     ...(condition?.drain === undefined ? [] : ['drained']),
-    ...(condition?.failure === undefined ? [] : ['failing']),
+    ...(condition?.failure === undefined ? [] : [condition.failure === 'pending' ? 'unchecked' : 'failing']),
   ];
 }
 

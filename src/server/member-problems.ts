@@ -98,11 +98,11 @@ function failedLookups(found: Finding, { view }: MemberServices): Finding[] {
 }
 
 function uncheckedFindings({ health }: MemberServices): Finding[] {
-  const found = Array.from(groupBy(health.unresolved(), serviceTarget), ([target, own]) =>
+  const found = Array.from(groupBy(health.unchecked(), serviceTarget), ([target, own]) =>
     finding('checks-stopped', {
       target,
       title: `instances of ${shortName(target)} are not checked`,
-      evidence: `no name server responds, so at least ${counted(own.length, 'instance')}, such as ${own[0].id}, may be down`,
+      evidence: `${own[0].why}, so at least ${counted(own.length, 'instance')}, such as ${own[0].id}, may be down`,
     }),
   );
   return mostImportant(found, noticesMax);

@@ -181,7 +181,9 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
     ...(drain === undefined ? [] : [drainText(drain, nowMs)]),
     ...(failure === undefined
       ? []
-      : [`${what} for ${formatAge(Math.max(0, nowMs - failingSinceMs))}: ${failureText(failure)}`]),
+      : [
+          `${failure === 'pending' ? 'new' : what} for ${formatAge(Math.max(0, nowMs - failingSinceMs))}: ${failureText(failure)}`,
+        ]),
     ...(route === undefined
       ? []
       : [`the route gives ${route.named ? 'its version' : 'unnamed versions'} ${route.percent}%`]),

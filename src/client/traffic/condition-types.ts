@@ -57,6 +57,7 @@ export type CheckFailure =
   | 'status'
   | 'silent'
   | 'reported'
+  | 'pending'
   | 'unrecognised';
 
 /** The target of a drain: one instance, a version, a zone, or the whole service. */

@@ -9,7 +9,11 @@ export const checkFailures = [
   'status',
   'silent',
   'reported',
+  'pending',
 ] as const;
+
+/** The rollcall.v1.CheckFailure of a new instance: it gets no calls yet, but it has not failed either. */
+export const pendingFailure: number = checkFailures.indexOf('pending') + 1;
 
 const texts: Readonly<Record<(typeof checkFailures)[number], string>> = {
   refused: 'the port refuses connections',
@@ -21,12 +25,18 @@ const texts: Readonly<Record<(typeof checkFailures)[number], string>> = {
   status: 'the response has a bad status',
   silent: 'the service did not report in time',
   reported: 'the service reports a failure',
+  pending: 'it waits for its first check',
 };
 
 /** A human-readable reason for a check failure. */
 export function failureText(failure: (typeof checkFailures)[number] | 'unrecognised' | undefined): string {
   if (failure === undefined || failure === 'unrecognised') return 'for a reason that this version does not know';
   return texts[failure];
+}
+
+/** Whether two rollcall.v1.CheckFailure values differ at most in the reason for a failure. */
+export function isSameResult(a: number, b: number): boolean {
+  return a > 0 === b > 0 && (a === pendingFailure) === (b === pendingFailure);
 }
 
 /** Whether a rollcall.v1.CheckFailure is only the absence of a response, which a partition causes too. */

@@ -121,7 +121,7 @@ const members = {
   ),
   'internal-errors': warning(
     0,
-    `A request has failed with an internal error ${recently}.`,
+    `A request or a leader task has failed with an internal error ${recently}.`,
     'find "internal error" in the log of the member, and report it',
   ),
   'disk-nearly-full': warning(
@@ -312,8 +312,8 @@ const services = {
   ),
   'checks-stopped': warning(
     30,
-    'A member cannot look up the host name of an instance, so its check does not run, and its status stays as it was.',
-    "repair the name servers of that member's machine, or register an address",
+    'A member cannot look up the host name of an instance, or may not check its address. The check does not run, so the status of the instance proves nothing.',
+    "repair the name servers of that member's machine, or register an address that members may check; see `rollcall explain SERVICE`",
   ),
   'checks-warn': notice(
     60,

@@ -1,3 +1,4 @@
+import { pendingFailure } from '../../domain/instances/check-failures.ts';
 import { setMaxListeners } from 'node:events';
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -22,6 +23,8 @@ export interface CheckerOptions {
   /** The local or replicated status may have changed. `failure` is undefined if this member does not check it. */
   readonly onLocalStatus: (instance: CheckedInstance, failure: number | undefined) => void;
 }
+
+export type UncheckedInstance = InstanceName & { readonly why: string };
 
 export const checkerLimits = {
   /** Concurrent probes; further ones are queued, unless their namespace may use the reserve. */
@@ -57,7 +60,8 @@ export class Checker implements ChecksReport {
   readonly #wheel: DueWheel<Checking>;
   /** Keys of instances that another member finds failing. */
   readonly #doubted = new Set<string>();
-  readonly #unresolved = new Set<Checking>();
+  /** Why the last check has not run. */
+  readonly #unchecked = new Map<Checking, string>();
   /** Checks that are due and wait for a free slot, by namespace. No set is empty. */
   readonly #waiting = new Map<string, Set<Checking>>();
   readonly #runningByNamespace = new Map<string, number>();
@@ -119,9 +123,11 @@ export class Checker implements ChecksReport {
     });
   }
 
-  /** The instances whose last check has not run, since the lookup of a name failed. */
-  unresolved(): InstanceName[] {
-    return [...this.#unresolved].flatMap((checking) => (this.#isOwn(checking) ? checking.instance.name : []));
+  /** The instances whose last check has not run. */
+  unchecked(): UncheckedInstance[] {
+    return [...this.#unchecked].flatMap(([checking, why]) =>
+      this.#isOwn(checking) ? { ...checking.instance.name, why } : [],
+    );
   }
 
   stop(): void {
@@ -152,7 +158,7 @@ export class Checker implements ChecksReport {
     const checking = this.#checkings.get(instance);
     if (checking === undefined) return;
     this.#checkings.delete(instance);
-    this.#unresolved.delete(checking);
+    this.#unchecked.delete(checking);
     this.#wheel.remove(checking);
     this.#dequeue(checking);
     checking.running?.abort();
@@ -256,18 +262,27 @@ export class Checker implements ChecksReport {
     const { instance, probes } = checking;
     const { intervalMs } = probes;
     const { confirmMs, newMs } = checkerLimits;
-    if ('unknown' in probed && probed.unknown === lookupFailed) this.#unresolved.add(checking);
-    else this.#unresolved.delete(checking);
+    if ('unknown' in probed && probed.unknown === lookupFailed)
+      this.#unchecked.set(checking, 'no name server responds');
+    else if ('refused' in probed && !instance.checkId)
+      this.#unchecked.set(checking, `members may not check its address (${probed.refused})`);
+    else this.#unchecked.delete(checking);
     // Keep the normal interval, so that an overloaded member does not check more often.
     if ('unknown' in probed) return this.#schedule(checking, this.#varied(intervalMs));
-    const unchecked = instance.checkId ? remarks.addressNotAllowed : 0;
+    // A check that never runs is no pass. An instance that already gets calls keeps them.
+    const unchecked = instance.checkId
+      ? remarks.addressNotAllowed
+      : instance.failure === pendingFailure
+        ? pendingFailure
+        : 0;
     const { failure, refused } = 'refused' in probed ? { ...probed, failure: unchecked } : { ...probed, refused: '' };
     const atMs = this.#options.clock.monotonicMs();
     const isFirst = checking.last === undefined;
     const status = 'httpStatus' in probed && { httpStatus: probed.httpStatus };
     checking.last = { atMs, failure: isRemark(failure) ? 0 : failure, refused, ...status };
     const isNew = atMs - checking.addedMs <= newMs;
-    const before = checking.localStatus ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
+    const known = checking.localStatus ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
+    const before = known?.failure === pendingFailure ? undefined : known;
     checking.localStatus = nextLocalStatus(before, failure, probes);
     this.#notify(instance);
     const mayHurry = !probes.keepsInterval || this.#doubted.has(instance.key);

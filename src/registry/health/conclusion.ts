@@ -1,3 +1,4 @@
+import { pendingFailure } from '../../domain/instances/check-failures.ts';
 import { isRemark } from './probe.ts';
 
 /** The leader's decision, based on the members' local statuses. */
@@ -26,7 +27,8 @@ export interface LocalStatuses {
 export function conclude(recorded: number, { first, members, second }: LocalStatuses): Conclusion {
   if (recorded > 0) {
     // If no member runs checks, a recovery would never be detected.
-    return first === 0 || second === 0 || members === 0 ? { status: 0 } : {};
+    if (first === 0 || second === 0 || members === 0) return { status: 0 };
+    if (recorded !== pendingFailure) return {};
   }
   const [firstFails, secondFails] = [(first ?? 0) > 0, (second ?? 0) > 0];
   if (firstFails && (secondFails || members === 1)) return { status: first ?? 0 };

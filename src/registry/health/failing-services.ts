@@ -1,3 +1,4 @@
+import { pendingFailure } from '../../domain/instances/check-failures.ts';
 import type { StoredCondition } from '../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
@@ -18,7 +19,7 @@ export class FailingServices implements InstanceReader {
   }
 
   put(name: InstanceName, _view: Uint8Array, condition: StoredCondition | undefined): void {
-    if ((condition?.failure ?? 0) === 0) return this.gone(name);
+    if (!condition?.failure || condition.failure === pendingFailure) return this.gone(name);
     const service = this.#services.get(serviceKey(name)) ?? { name, ids: new Set() };
     service.ids.add(name.id);
     this.#services.set(serviceKey(name), service);

@@ -1,3 +1,4 @@
+import { pendingFailure } from '../../domain/instances/check-failures.ts';
 import { type HealthCounts, type ServiceDetails, serviceDetailsMax } from '../../domain/instances/health-counts.ts';
 import { hostOf } from '../../core/state-machine/codecs/host-of.ts';
 import {
@@ -23,7 +24,8 @@ export function stateOf(view: Uint8Array): InstanceState {
   if (isCallable(view)) return 'callable';
   const condition = storedConditionOf(view);
   if (condition?.drain !== undefined) return 'drained';
-  return condition?.failure || statusOf(specOf(view)) === statusDown ? 'failing' : undefined;
+  const hasFailed = (condition?.failure ?? 0) > 0 && condition?.failure !== pendingFailure;
+  return hasFailed || statusOf(specOf(view)) === statusDown ? 'failing' : undefined;
 }
 
 export function addTo(tally: Tally, state: InstanceState): void {

@@ -1,3 +1,4 @@
+import { isSameResult } from '../../domain/instances/check-failures.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { levelAllows } from '../../domain/feature-levels.ts';
 import type { MemberId } from '../../core/raft/types.ts';
@@ -66,7 +67,7 @@ export class LeaderContact {
   ): void {
     // The reason for a failure is the output of a separate check, so it must stay current.
     const isKnown =
-      failure === undefined || (checkId === undefined ? failure > 0 === recorded > 0 : failure === recorded);
+      failure === undefined || (checkId === undefined ? isSameResult(failure, recorded) : failure === recorded);
     this.#localStatuses.say(key, isKnown ? undefined : { incarnation, specRevision, failure });
     if (this.#isSoon || this.#timer === undefined || !this.#localStatuses.hasMore) return;
     this.#timer.cancel();

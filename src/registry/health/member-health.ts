@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.ts';
-import type { InstanceName } from '../../core/state-machine/types.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Random } from '../../base/random.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
@@ -8,7 +7,7 @@ import { type ChecksResponse, checksResponse, checksRequest, type Listener } fro
 import { mayHaveCheck } from './check.ts';
 import type { SeparateChecks } from './separate-checks.ts';
 import { CheckedInstances, instanceKey } from './checked-instances.ts';
-import { Checker } from './checker.ts';
+import { Checker, type UncheckedInstance } from './checker.ts';
 import { DrainKeeper } from './drain-keeper.ts';
 import { DrainedServices } from './drained-services.ts';
 import { LeaderContact } from './leader-contact.ts';
@@ -35,7 +34,7 @@ export interface MemberHealthOptions {
   readonly listeners: () => readonly Listener[];
   readonly separate?: SeparateChecks;
   /** Further leader tasks that follow the instances with checks. */
-  readonly tasks?: readonly (LeaderTask & InstanceReader)[];
+  readonly tasks?: readonly (InstanceReader & { leaderTask(context: LeaderTaskContext): LeaderTask })[];
   /** Creates the leader task that ends sessions with their checks. */
   readonly sessionTask?: (context: LeaderTaskContext) => LeaderTask;
   /** Creates the leader task that rolls back bad versions. */
@@ -119,7 +118,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
       }),
       new DrainKeeper({ ...parts, clock: this.#options.clock, drained: this.#drained }),
       new WarmUpKeeper(parts, this.#warming),
-      ...(this.#options.tasks ?? []),
+      ...(this.#options.tasks ?? []).map((each) => each.leaderTask(parts)),
       ...[sessionTask, guardTask].flatMap((create) => create?.(parts) ?? []),
     ];
   }
@@ -133,8 +132,8 @@ export class MemberHealth implements ChecksReport, HealthReports {
     return this.#checker.checksOf(namespace, service, ids);
   }
 
-  unresolved(): InstanceName[] {
-    return this.#checker.unresolved();
+  unchecked(): UncheckedInstance[] {
+    return this.#checker.unchecked();
   }
 
   report(report: HealthReport): Promise<{ readonly ttlMs: number }> {

@@ -1,3 +1,4 @@
+import { pendingFailure } from '../../domain/instances/check-failures.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import { levelAllows } from '../../domain/feature-levels.ts';
 import type { Random } from '../../base/random.ts';
@@ -75,8 +76,8 @@ export class StatusAggregator implements LeaderTask {
 
   lead(term: number): void {
     const open = new Set<string>();
-    const { instances, propose, random, tickMs } = this.#options;
-    const commit = (results: readonly CheckResult[]): Promise<unknown> =>
+    const { instances, onError, propose, random, tickMs } = this.#options;
+    const commit = async (results: readonly CheckResult[]): Promise<unknown> =>
       Promise.all(resultCommands(this.#options, results, term).map((body) => propose(body, checksReason)));
     const leadership = {
       sinceTick: this.#nowTick,
@@ -85,7 +86,7 @@ export class StatusAggregator implements LeaderTask {
         silentTicksMax: Math.ceil(silentMsMax / tickMs),
         onLocalStatus: (key) => open.add(key),
       }),
-      writer: new StatusWriter({ commit, onLost: (key) => open.add(key) }),
+      writer: new StatusWriter({ commit, onError, onLost: (key) => open.add(key) }),
       reports: new TtlReports(tickMs),
       open,
       starting: new Set<string>(),
@@ -236,7 +237,8 @@ export class StatusAggregator implements LeaderTask {
       return isOfThis ? localStatus.failure : undefined;
     };
     // Members report only while some instance has a check. That none has reported yet is not a pass.
-    if ((failure === awaitedPass || checkId !== undefined) && first === undefined && !areChecksDisabled) return {};
+    const isAwaited = failure === awaitedPass || failure === pendingFailure || checkId !== undefined;
+    if (isAwaited && first === undefined && !areChecksDisabled) return {};
     return (checkId === undefined ? conclude : concludeSeparate)(failure, {
       first: localStatusOf(first),
       second: localStatusOf(second),
@@ -250,9 +252,7 @@ export class StatusAggregator implements LeaderTask {
     starting.add(key);
     this.#options
       .propose({ kind: 'set-status', name, incarnation, status: statusUp }, 'its check has passed')
-      .catch((error: unknown) => {
-        if (!(error instanceof RollcallError)) throw error;
-      })
+      .catch(this.#options.onError)
       .finally(() => {
         starting.delete(key);
         open.add(key);

@@ -8,11 +8,13 @@ import {
   metaOf,
   socketsOf,
   specOf,
+  storedConditionOf,
   statusOf,
   versionAndZoneOf,
 } from '../../core/state-machine/codecs/view-codec.ts';
 import type { ChangeEvent, InstanceName } from '../../core/state-machine/types.ts';
 import { isCrash, isFromRun } from '../../domain/released-texts.ts';
+import { pendingFailure } from '../../domain/instances/check-failures.ts';
 import { thresholds } from '../../domain/problems/thresholds.ts';
 import { namesOf } from '../../domain/service-target.ts';
 import { serviceTarget } from '../auth/permissions.ts';
@@ -233,7 +235,7 @@ export function isBack(view: Uint8Array | undefined): boolean {
 }
 
 export function isStarting(view: Uint8Array): boolean {
-  return statusOf(specOf(view)) === statusStarting;
+  return statusOf(specOf(view)) === statusStarting || storedConditionOf(view)?.failure === pendingFailure;
 }
 
 function addressOf(view: Uint8Array): string {

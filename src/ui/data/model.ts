@@ -209,8 +209,9 @@ export function instanceOf(json: InstanceJson): Instance {
 function stateOf({ condition = {}, spec = {} }: InstanceJson): Instance['state'] {
   const status = wordOf(spec.status, 'INSTANCE_STATUS_') || 'up';
   if (condition.drain !== undefined) return 'drained';
-  if (status === 'down' || wordOf(condition.failure, 'CHECK_FAILURE_') !== '') return 'failing';
-  if (status === 'up') return 'healthy';
+  const failure = wordOf(condition.failure, 'CHECK_FAILURE_');
+  if (status === 'down' || !['', 'pending'].includes(failure)) return 'failing';
+  if (status === 'up') return failure === '' ? 'healthy' : 'starting';
   return status === 'starting' ? status : 'stopping';
 }
 
@@ -257,7 +258,9 @@ export function reasonsOf({ condition = {}, spec = {} }: InstanceJson, nowMs: nu
   return [
     ...(['', 'up'].includes(status) ? [] : [statusCause(status, spec.consul) ?? reported]),
     ...(condition.drain === undefined ? [] : [drainText(drainOf(condition.drain), nowMs)]),
-    ...(failure === '' ? [] : [`check fails for ${since}: ${failureOf(failure)}`]),
+    ...(failure === ''
+      ? []
+      : [failure === 'pending' ? failureOf(failure) : `check fails for ${since}: ${failureOf(failure)}`]),
   ];
 }
 
@@ -283,7 +286,7 @@ export function changeText({ aspect, cause, instance, kind, reason: given = '' }
   const state = [
     ...(status === 'up' ? [] : [`reports that it is ${status}`]),
     ...(condition.drain === undefined ? [] : ['drained']),
-    ...(failure === '' ? [] : [`check fails: ${failureOf(failure)}`]),
+    ...(failure === '' ? [] : [failure === 'pending' ? failureOf(failure) : `check fails: ${failureOf(failure)}`]),
   ];
   const planned = aspectText(aspect, condition.drain !== undefined);
   if (planned !== undefined) return textOf(planned, ...state, reason);

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
+import { checkFailures, pendingFailure } from '../../../src/domain/instances/check-failures.ts';
 import { checkerLimits } from '../../../src/registry/health/checker.ts';
 import { specOf, statusOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import type { MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
@@ -103,6 +104,35 @@ describe('checks', () => {
     await cluster.update('moved', 8_002, tcp);
     await cluster.until('no failure', () => failures().every((one) => one === 0) || undefined, 3_000);
     expect(cluster.condition('plain')).toBeUndefined();
+  });
+
+  it('keep calls from a new instance until its first one passes, but not after a new registration', async () => {
+    await start();
+    await cluster.run(1_000);
+    cluster.answer = () => undefined;
+    await cluster.add('web', 8_000, tcp);
+    expect(cluster.failure('web')).toBe(pendingFailure);
+    await cluster.until('the real reason', () => cluster.failure('web') !== pendingFailure || undefined);
+    expect(cluster.failure('web')).toBe(checkFailures.indexOf('timeout') + 1);
+    cluster.answer = () => ({ failure: 0 });
+    await cluster.add('web', 8_001, tcp);
+    expect(cluster.failure('web')).toBe(pendingFailure);
+    await cluster.until('a pass', () => cluster.failure('web') === 0 || undefined, 3_000);
+    await cluster.add('web', 8_001, tcp);
+    expect(cluster.failure('web')).toBe(0);
+  });
+
+  it('that may not run are no pass for a new instance, and take no calls from an old one', async () => {
+    await start();
+    await cluster.run(1_000);
+    await cluster.add('old', 8_000, tcp);
+    await cluster.until('a pass', () => cluster.failure('old') === 0 || undefined);
+    cluster.answer = () => ({ refused: 'loopback address' });
+    await cluster.add('new', 8_001, tcp);
+    await cluster.run(5_000);
+    expect(['old', 'new'].map((id) => cluster.failure(id))).toEqual([0, pendingFailure]);
+    const listed = [...cluster.health.values()].flatMap((health) => health.unchecked().map(({ id }) => id));
+    expect(new Set(listed)).toEqual(new Set(['old', 'new']));
   });
 
   it('keep failing through a new registration, until they pass', async () => {

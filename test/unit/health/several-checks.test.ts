@@ -46,7 +46,7 @@ describe('an instance with several checks', () => {
     expect(failure()).toBe(CHECK_FAILURE_STATUS);
     found = { http: { unknown: 'no answer to the lookup of a name' } };
     await cluster.run(5_000);
-    const unresolved = () => [...cluster.health.values()].flatMap((health) => health.unresolved());
+    const unresolved = () => [...cluster.health.values()].flatMap((health) => health.unchecked());
     expect([failure(), unresolved()[0]?.id]).toEqual([CHECK_FAILURE_STATUS, 'web']);
     found = {};
     await becomes(0);

@@ -41,7 +41,7 @@ describe('the defaults', () => {
       applyBytesMax: 4_194_304,
       readRoundsMax: 4,
       pendingReadsMax: 65_536,
-      levels: { min: 1, max: 11 },
+      levels: { min: 1, max: 12 },
     });
   });
 });

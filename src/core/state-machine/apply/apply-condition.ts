@@ -1,4 +1,5 @@
 import { must } from '../../../base/assert.ts';
+import { isSameResult } from '../../../domain/instances/check-failures.ts';
 import type { ApplyTurn } from './apply-turn.ts';
 import { type Health, working } from '../codecs/condition-codec.ts';
 import { drainFor } from '../tables/drain-table.ts';
@@ -31,7 +32,7 @@ function applyJudge(turn: ApplyTurn, { term, verdicts }: Judge): CommandResult {
     const meta = metaOf(view);
     if (meta.incarnation !== incarnation || specRevisionOf(meta) !== specRevision) continue;
     // A change in the failure reason alone is not worth notifying every watcher.
-    if ((storedConditionOf(view)?.failure ?? 0) > 0 === failure > 0) continue;
+    if (isSameResult(storedConditionOf(view)?.failure ?? 0, failure)) continue;
     replaceCondition(turn, name, view, failure === 0 ? working : { failure, failingSinceMs: turn.wallMs });
     changed += 1;
   }

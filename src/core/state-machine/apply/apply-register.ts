@@ -1,4 +1,5 @@
 import { unreachable } from '../../../base/assert.ts';
+import { pendingFailure } from '../../../domain/instances/check-failures.ts';
 import type { ApplyTurn } from './apply-turn.ts';
 import type {
   BatchItem,
@@ -9,7 +10,7 @@ import type {
   Lifetime,
   CommandRejection,
 } from '../types.ts';
-import { isCheckedAlike } from '../codecs/checked-alike.ts';
+import { isCheckedAlike, isProbed } from '../codecs/checked-alike.ts';
 import type { Health } from '../codecs/condition-codec.ts';
 import { type InstanceMeta, metaOf, specOf, storedConditionOf } from '../codecs/view-codec.ts';
 import type { Arrival } from './warm-up.ts';
@@ -93,7 +94,13 @@ export function startInstance(
     leaseId,
     specRevision: 0,
   };
-  const slot = turn.putInstance(name, spec, meta, health ?? (current && keptHealth(turn, name, spec)), arrival);
+  const slot = turn.putInstance(
+    name,
+    spec,
+    meta,
+    health ?? firstHealth(turn, name, spec, current !== undefined),
+    arrival,
+  );
   const formerLeaseId = current?.leaseId ?? 0;
   if (formerLeaseId === leaseId) return;
   if (leaseId !== 0) turn.leases.attach(leaseId, slot);
@@ -103,12 +110,15 @@ export function startInstance(
   if (turn.leases.detach(formerLeaseId, slot)) turn.leaseEnded(formerLeaseId, 0);
 }
 
-/** A registration does not repair an instance: it fails until the same check of the same endpoints passes. */
-function keptHealth(turn: ApplyTurn, name: InstanceName, spec: Uint8Array): Health | undefined {
-  const view = turn.catalog.view(name);
-  const condition = view && storedConditionOf(view);
-  if (view === undefined || !condition?.failure || !turn.allows('kept-failures')) return undefined;
-  return isCheckedAlike(specOf(view), spec) ? condition : undefined;
+/** A registration keeps the result of the same check of the same endpoints. Otherwise it waits for its first one. */
+function firstHealth(turn: ApplyTurn, name: InstanceName, spec: Uint8Array, replaces: boolean): Health | undefined {
+  const view = replaces ? turn.catalog.view(name) : undefined;
+  if (view !== undefined && isCheckedAlike(specOf(view), spec)) {
+    const condition = storedConditionOf(view);
+    return condition?.failure && turn.allows('kept-failures') ? condition : undefined;
+  }
+  if (!turn.allows('pending-checks') || !isProbed(spec)) return undefined;
+  return { failure: pendingFailure, failingSinceMs: turn.wallMs };
 }
 
 /** Whether `keepEqual` applies: the instance is persistent and its spec is identical. */

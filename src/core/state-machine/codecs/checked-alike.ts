@@ -1,8 +1,10 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 
-const checkField = 11;
+const [checkField, moreChecksField, consulField] = [11, 12, 13];
+/** The values of rollcall.v1.CheckKind that members probe. Part of the format. */
+const probedKinds = [1, 2, 3, 5];
 /** `endpoints`, `check`, `more_checks`, and `consul`, which may have the states of separate checks. */
-const checkedFields = [4, checkField, 12, 13];
+const checkedFields = [4, checkField, moreChecksField, consulField];
 
 /** Whether two encoded InstanceSpecs have a check, and the same endpoints and checks. */
 export function isCheckedAlike(a: Uint8Array, b: Uint8Array): boolean {
@@ -16,6 +18,24 @@ export function isCheckedAlike(a: Uint8Array, b: Uint8Array): boolean {
     // The log treats a spec as opaque bytes, and each entry must apply.
     return false;
   }
+}
+
+/** Whether members probe an encoded InstanceSpec. Consul's registrations state the first status of each check. */
+export function isProbed(spec: Uint8Array): boolean {
+  // Hot path: runs for every registration, and most lack the tag of a check.
+  if (!spec.includes(checkField * 8 + 2)) return false;
+  try {
+    const checks = valuesOf(spec, checkField);
+    if (checks.length === 0 || valuesOf(spec, consulField).length > 0) return false;
+    return [...checks, ...valuesOf(spec, moreChecksField)].some((check) => probedKinds.includes(kindOf(check)));
+  } catch {
+    return false;
+  }
+}
+
+function kindOf(check: Uint8Array): number {
+  for (const reader = new WireReader(check); reader.next(); reader.skip()) if (reader.field === 1) return reader.uint();
+  return 0;
 }
 
 function valuesOf(spec: Uint8Array, field: number): Uint8Array[] {

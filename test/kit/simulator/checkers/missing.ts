@@ -82,7 +82,7 @@ export class MissingChecker implements Observer {
 
   #changed({ before, cause, key }: Change): void {
     this.#table.delete(key);
-    if (cause !== 'lease-expired' || before === undefined || before.drained) return;
+    if (cause !== 'lease-expired' || before === undefined || before.drained || before.isPending) return;
     const prefix = key.slice(0, key.lastIndexOf('/') + 1);
     const ofService = [...this.#table.keys()].filter((each) => each.startsWith(prefix)).length;
     if (this.#table.size >= this.#limits.missingMax || ofService >= this.#limits.missingPerServiceMax) return;

@@ -7,6 +7,8 @@ export interface LedgerInstance extends SeenInstance {
   readonly tags: readonly string[];
   /** Its check fails. */
   readonly failing: boolean;
+  /** It counts as failing only because it has had no check yet. */
+  readonly isPending?: boolean;
   readonly drained: boolean;
   /** Absent: it has its full share. `startMs` 0: it has not begun. */
   readonly warmUp?: { readonly percent: number; readonly startMs: number };
@@ -17,7 +19,7 @@ export function readView(key: KeyText, view: Uint8Array): LedgerInstance {
   let value = Number.NaN;
   const tags: string[] = [];
   const numbers = [0, 0, 0, 0, 0, 0, 0];
-  let [failing, drained] = [false, false];
+  let [failure, drained] = [0, false];
   const mark = [0, 0, 0];
   const reader = new WireReader(view);
   while (reader.next()) {
@@ -37,15 +39,26 @@ export function readView(key: KeyText, view: Uint8Array): LedgerInstance {
     } else if (reader.field === 3) {
       const condition = reader.message();
       while (condition.next()) {
-        failing ||= condition.field === 1;
         drained ||= condition.field === 3;
-        condition.skip();
+        if (condition.field === 1) failure = condition.uint();
+        else condition.skip();
       }
     } else reader.skip();
   }
   const [, incarnation = 0, createRevision = 0, modifyRevision = 0, , , leaseId = 0] = numbers;
   const [, percent = 0, startMs = 0] = mark;
-  const instance = { key, value, incarnation, createRevision, modifyRevision, leaseId, tags, failing, drained };
+  const instance = {
+    key,
+    value,
+    incarnation,
+    createRevision,
+    modifyRevision,
+    leaseId,
+    tags,
+    failing: failure > 0,
+    isPending: failure === 10,
+    drained,
+  };
   return percent === 0 ? instance : { warmUp: { percent, startMs }, ...instance };
 }
 
