@@ -357,7 +357,7 @@ export const checkArguments = {
     signal,
   }),
   lock: objectOf({ namespace: text, ttlMs: whole, waitMs: whole, reason: text, signal }),
-  drain: objectOf({ namespace: text, selector, reason: text, ttlMs: whole, signal }, 'selector'),
+  drain: objectOf({ namespace: text, selector, reason: text, ttlMs: whole, force: flag, signal }, 'selector'),
   setPolicy: objectOf({
     namespace: text,
     route: objectOf(
@@ -366,7 +366,7 @@ export const checkArguments = {
     ),
     tls: objectOf({ trust: text, certificate: text, names: texts }, 'trust'),
     guard: objectOf(
-      { version: text, reporters: texts, steps: listOf(whole), stepTimeMs: whole, minCalls: whole },
+      { version: text, reporters: texts, steps: listOf(whole), stepTimeMs: whole, minCalls: whole, needsCheck: flag },
       'version',
     ),
     ifRevision: whole,

@@ -545,13 +545,14 @@ export function requestTables(max: CountsMax) {
   } as const;
   const DrainRequest = {
     name: 'DrainRequest',
-    blank: () => ({ namespace: '', service: '', selector: undefined, reason: '', ttl_ms: 0 }),
+    blank: () => ({ namespace: '', service: '', selector: undefined, reason: '', ttl_ms: 0, force: false }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
       selector: { number: 3, type: 'message', table: DrainSelector },
       reason: { number: 4, type: 'string' },
       ttl_ms: { number: 5, type: 'uint64' },
+      force: { number: 6, type: 'bool' },
     },
   } as const;
   const UndrainRequest = {
@@ -574,13 +575,14 @@ export function requestTables(max: CountsMax) {
   } as const;
   const Guard = {
     name: 'Guard',
-    blank: () => ({ version: '', reporters: [], steps: [], step_time_ms: 0, min_calls: 0, state: 0, former: [], start_time_ms: 0, evidence: '' }),
+    blank: () => ({ version: '', reporters: [], steps: [], step_time_ms: 0, min_calls: 0, needs_check: false, state: 0, former: [], start_time_ms: 0, evidence: '' }),
     fields: {
       version: { number: 1, type: 'string' },
       reporters: { number: 2, type: 'strings', countMax: max.Guard.reporters },
       steps: { number: 3, type: 'uint32s', countMax: max.Guard.steps },
       step_time_ms: { number: 4, type: 'uint64' },
       min_calls: { number: 5, type: 'uint32' },
+      needs_check: { number: 10, type: 'bool' },
       state: { number: 6, type: 'enum', names: GuardState },
       former: { number: 7, type: 'messages', table: VersionShare, countMax: max.Guard.former },
       start_time_ms: { number: 8, type: 'uint64' },

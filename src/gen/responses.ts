@@ -2675,7 +2675,7 @@ export function numberOfSessionResultStatus(value: SessionResultStatus): number 
   }
 }
 
-export type CheckFailure = 'unspecified' | 'refused' | 'timeout' | 'unreachable' | 'name' | 'tls' | 'protocol' | 'status' | 'silent' | 'reported' | number;
+export type CheckFailure = 'unspecified' | 'refused' | 'timeout' | 'unreachable' | 'name' | 'tls' | 'protocol' | 'status' | 'silent' | 'reported' | 'pending' | number;
 
 export function numberOfCheckFailure(value: CheckFailure): number {
   switch (value) {
@@ -2689,6 +2689,7 @@ export function numberOfCheckFailure(value: CheckFailure): number {
     case 'status': return 7;
     case 'silent': return 8;
     case 'reported': return 9;
+    case 'pending': return 10;
     default: return value;
   }
 }
@@ -2725,6 +2726,7 @@ export interface Guard {
   readonly former: readonly VersionShare[];
   readonly startTimeMs: number;
   readonly evidence: string;
+  readonly needsCheck: boolean;
 }
 
 export function writeGuard(writer: WireWriter, message: Guard): void {
@@ -2737,6 +2739,7 @@ export function writeGuard(writer: WireWriter, message: Guard): void {
   for (const item of message.former) { writeVersionShare(writer.beginMessage(7), item); writer.endMessage(); }
   writer.uint(8, Math.ceil(message.startTimeMs));
   writer.string(9, message.evidence);
+  writer.bool(10, message.needsCheck);
 }
 
 export type ZoneMode = 'unspecified' | 'balanced' | 'off' | number;

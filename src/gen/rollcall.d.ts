@@ -17525,7 +17525,10 @@ export namespace rollcall {
             CHECK_FAILURE_SILENT = 8,
 
             /** CHECK_FAILURE_REPORTED value */
-            CHECK_FAILURE_REPORTED = 9
+            CHECK_FAILURE_REPORTED = 9,
+
+            /** CHECK_FAILURE_PENDING value */
+            CHECK_FAILURE_PENDING = 10
         }
 
         /**
@@ -21689,6 +21692,9 @@ export namespace rollcall {
             /** DrainRequest ttlMs. */
             ttlMs: number;
 
+            /** DrainRequest force. */
+            force: boolean;
+
             /**
              * Creates a new DrainRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -21735,6 +21741,9 @@ export namespace rollcall {
 
                 /** DrainRequest ttlMs */
                 ttlMs?: (number|null);
+
+                /** DrainRequest force */
+                force?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -22163,6 +22172,9 @@ export namespace rollcall {
             /** Guard minCalls. */
             minCalls: number;
 
+            /** Guard needsCheck. */
+            needsCheck: boolean;
+
             /** Guard state. */
             state: rollcall.v1.GuardState;
 
@@ -22221,6 +22233,9 @@ export namespace rollcall {
 
                 /** Guard minCalls */
                 minCalls?: (number|null);
+
+                /** Guard needsCheck */
+                needsCheck?: (boolean|null);
 
                 /** Guard state */
                 state?: (rollcall.v1.GuardState|null);

@@ -25053,6 +25053,7 @@ export const rollcall = $root.rollcall = (() => {
             values[valuesById[7] = "CHECK_FAILURE_STATUS"] = 7;
             values[valuesById[8] = "CHECK_FAILURE_SILENT"] = 8;
             values[valuesById[9] = "CHECK_FAILURE_REPORTED"] = 9;
+            values[valuesById[10] = "CHECK_FAILURE_PENDING"] = 10;
             return values;
         });
 
@@ -31214,6 +31215,7 @@ export const rollcall = $root.rollcall = (() => {
             DrainRequest.prototype.selector = null;
             DrainRequest.prototype.reason = "";
             DrainRequest.prototype.ttlMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            DrainRequest.prototype.force = false;
 
             DrainRequest.create = function(properties) {
                 return new DrainRequest(properties);
@@ -31236,6 +31238,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(34).string(message.reason);
                 if (message.ttlMs != null && $Object.hasOwnProperty.call(message, "ttlMs") && (typeof message.ttlMs === "object" ? message.ttlMs.low || message.ttlMs.high : message.ttlMs !== 0))
                     writer.uint32(40).uint64(message.ttlMs);
+                if (message.force != null && $Object.hasOwnProperty.call(message, "force") && message.force !== false)
+                    writer.uint32(48).bool(message.force);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -31309,6 +31313,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.ttlMs = value;
                             else
                                 delete message.ttlMs;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.force = value;
+                            else
+                                delete message.force;
                             continue;
                         }
                     }
@@ -31893,6 +31906,7 @@ export const rollcall = $root.rollcall = (() => {
             Guard.prototype.steps = $util.emptyArray;
             Guard.prototype.stepTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Guard.prototype.minCalls = 0;
+            Guard.prototype.needsCheck = false;
             Guard.prototype.state = 0;
             Guard.prototype.former = $util.emptyArray;
             Guard.prototype.startTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
@@ -31929,6 +31943,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(64).uint64(message.startTimeMs);
                 if (message.evidence != null && $Object.hasOwnProperty.call(message, "evidence") && message.evidence !== "")
                     writer.uint32(74).string(message.evidence);
+                if (message.needsCheck != null && $Object.hasOwnProperty.call(message, "needsCheck") && message.needsCheck !== false)
+                    writer.uint32(80).bool(message.needsCheck);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -32009,6 +32025,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.minCalls = value;
                             else
                                 delete message.minCalls;
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.needsCheck = value;
+                            else
+                                delete message.needsCheck;
                             continue;
                         }
                     case 6: {

@@ -6,12 +6,13 @@ import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import type { Instance } from '../../client/types.ts';
 import { objectText, serviceOfObject } from '../../domain/applied.ts';
 import { servesAny, type VersionShare } from '../../domain/routing/guarded-route.ts';
+import { raisedText, raisedVersions } from '../../domain/routing/raised-versions.ts';
 import { type VersionCalls, versionCalls } from '../../format/route-text.ts';
 import { unknownVersionLines } from '../policies/route-warnings.ts';
 import { groupBy, mapConcurrently } from './batches.ts';
 import { instanceName } from './instances.ts';
 import type { StoredPolicies } from './policies.ts';
-import { isChange, type Step } from './steps.ts';
+import { isChange, rejectedStep, type Step } from './steps.ts';
 
 /** One service, before or after the run. */
 interface Traffic {
@@ -41,12 +42,28 @@ export async function withRoutes(
       instances: new Map(instances.map((each) => [instanceName(each).name, each])),
     };
     const after = { shares: route.policy?.route?.shares ?? [], instances: new Map(before.instances) };
+    const raisedAmong = ({ instances: running }: Traffic): string[] =>
+      isChange(route)
+        ? raisedVersions(
+            before.shares,
+            after.shares,
+            Array.from(running.values(), ({ version }) => version),
+          )
+        : [];
+    const raisedNow = raisedAmong(before);
     for (const step of group.filter((each) => each !== route)) {
-      revised.set(step, ordered(step, route, before, after.shares));
+      revised.set(step, ordered(step, route, before, after.shares, raisedNow));
       if (!('instance' in step.operation)) after.instances.delete(step.name);
       else after.instances.set(step.name, fromView({ spec: toSpec(step.operation.instance) }));
     }
-    if (route.place === undefined) return;
+    const raised = raisedAmong(after);
+    // The member would reject the route, so the instances that depend on it wait too.
+    if (raised.length > 0) {
+      const blocked = rejectedStep(route, raisedText(raised));
+      for (const step of group)
+        revised.set(step, step === route ? blocked : ordered(step, blocked, before, after.shares, []));
+    }
+    if (route.place === undefined || raised.length > 0) return;
     const failOpens = [service, '*'].map((name) => ({
       service: name,
       failOpen: policies.get(objectText({ kind: 'fail-open', namespace, name }))?.value.failOpen ?? null,
@@ -64,9 +81,10 @@ export async function withRoutes(
 }
 
 /** An instance waits for the route that keeps calls from it, and is removed before that route goes. */
-function ordered(step: Step, route: Step, before: Traffic, wanted: Traffic['shares']): Step {
+function ordered(step: Step, route: Step, before: Traffic, wanted: Traffic['shares'], raised: readonly string[]): Step {
   if (!('instance' in step.operation)) {
-    const isIdle = !servesAny(before.shares, [before.instances.get(step.name)?.version ?? '']);
+    const version = before.instances.get(step.name)?.version ?? '';
+    const isIdle = !servesAny(before.shares, [version]) || raised.includes(version);
     return isIdle && isChange(route) ? { ...step, phase: 'idle-removals' } : step;
   }
   const { version = '' } = step.operation.instance;

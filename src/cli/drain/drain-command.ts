@@ -2,10 +2,11 @@ import { type Command, Option } from 'commander';
 import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { inspectingCaller } from '../../domain/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
 import type { DrainScope } from '../../client/types.ts';
 import { unlessRejected } from '../unless-rejected.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
-import { checkUndrained, isSelected, keptWarning, warnOfNoMatch } from './drain-effect.ts';
+import { checkUndrained, isSelected, keptWarning, nearMatchOf, warnOfNoMatch } from './drain-effect.ts';
 import { drainPlace, type PlaceDrainFlags, undrainPlace } from './drain-place.ts';
 import { printCallers } from '../calls/map-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
@@ -43,7 +44,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .summary('take instances out of rotation')
     .description(
       'Takes instances out of rotation: they stay registered and running, but get no calls. The drain also covers ' +
-        'instances that register later. With --wait, returns when every watcher has acknowledged it, or names those ' +
+        'instances that register later; if none matches now, it exits with 3. With --wait, returns when every watcher has acknowledged it, or names those ' +
         'that have not and exits with 7; the drain stays. It also names recent callers that cannot acknowledge.',
     )
     .optionsGroup('What (exactly one):')
@@ -63,9 +64,10 @@ export function addDrainCommand(program: Command, io: CliIo): void {
       durationOption('--wait <duration>', 'wait up to this long for all watchers to acknowledge').conflicts('undo'),
     )
     .addOption(
-      new Option('--force', 'drain a host or zone that is empty, or has the last instance of a service').conflicts(
-        'undo',
-      ),
+      new Option(
+        '--force',
+        'drain although no instance matches, or a host or zone has the last instance of a service',
+      ).conflicts('undo'),
     )
     .option('--undo', 'end the drain; exits with 6 if there is none, and others keep instances out')
     .addHelpText('after', examples)
@@ -81,10 +83,8 @@ export function addDrainCommand(program: Command, io: CliIo): void {
         const change = flags.undo === true ? undrainPlace : drainPlace;
         return withRetryNotices(context, (client) => change(client, context, place, flags));
       }
-      if (service === undefined || flags.force) {
-        const message = service === undefined ? 'the service is missing' : '--force is only for a whole host or zone';
-        throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall drain web --id web-1`');
-      }
+      if (service === undefined)
+        throw new CliError(exitCodes.usage, 'the service is missing', 'write e.g. `rollcall drain web --id web-1`');
       const request: DrainRequest = { service, selector, flags };
       await withRetryNotices(context, (client) => (flags.undo === true ? end : begin)(client, context, request));
     });
@@ -114,9 +114,20 @@ function selectorOf({ all, host, id, versionLabel: version, zone }: DrainFlags):
 async function begin(client: RollcallClient, context: CliContext, request: DrainRequest): Promise<void> {
   const { io, namespace, output } = context;
   const { flags, selector, service } = request;
-  const { for: ttlMs, reason, wait: timeoutMs } = flags;
+  const { for: ttlMs, force, reason, wait: timeoutMs } = flags;
   if (output.format === 'table') await printCallers(client, context, service);
-  const { header, instances, missesKept } = await client.drain(service, { namespace, selector, reason, ttlMs });
+  const { header, instances, missesKept } = await client
+    .drain(service, { namespace, selector, reason, ttlMs, force })
+    .catch(async (error: unknown) => {
+      if (!(error instanceof ClientError && error.reason === 'UNKNOWN_INSTANCE')) throw error;
+      const hint = 'correct the name, or add --force to drain what registers later';
+      throw new CliError(
+        exitCodes.notFound,
+        error.message + (await nearMatchOf(client, context, service, selector)),
+        hint,
+        error,
+      );
+    });
   const { revision } = header;
   if (output.format === 'table') {
     const count = counted(instances, 'instance');
@@ -126,7 +137,6 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   }
   if (missesKept) output.message(keptWarning);
   if (instances === 0) {
-    await warnOfNoMatch(client, context, service, selector);
     const undo = `\`rollcall drain ${service} ${selectorOption(selector)} --undo\``;
     output.message(`no instance matches now; the drain covers what registers later, until ${undo}`);
   } else if (output.format === 'table') await reportRemaining(client, context, request, revision);

@@ -7,11 +7,11 @@ import { scopeOf, selectorOption } from '../../format/callable-text.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { unlessRejected } from '../unless-rejected.ts';
-import { nearMatchText, warnIfUnknown } from './unknown-names.ts';
+import { nearMatchText, nearServiceText } from './unknown-names.ts';
 
 export const keptWarning =
   'warning: for 11 minutes after a restore, callers may keep instances that are not registered, and this drain ' +
-  'misses those; drain each with `rollcall drain SERVICE --id ID`';
+  'misses those; drain each with `rollcall drain SERVICE --id ID --force`';
 
 /** Maximum number of drains listed by name. */
 const namedMax = 5;
@@ -29,19 +29,30 @@ export function isSelected(instance: Instance, selector: DrainScope): boolean {
   return own === wanted;
 }
 
-/** Warns that a selector matches nothing, and names the near match. */
 export async function warnOfNoMatch(
   client: RollcallClient,
   context: CliContext,
   service: string,
   selector: DrainScope,
 ): Promise<void> {
-  if (await warnIfUnknown(client, context, service)) return;
-  const found = await unlessRejected(client.discover({ namespace: context.namespace, service }));
+  const near = await nearMatchOf(client, context, service, selector);
+  context.output.message(`warning: no instance of ${service} matches ${selectorOption(selector)}${near}`);
+}
+
+/** Suggests the name that was meant by a selector that matches nothing. */
+export async function nearMatchOf(
+  client: RollcallClient,
+  { namespace }: CliContext,
+  service: string,
+  selector: DrainScope,
+): Promise<string> {
+  const found = await unlessRejected(client.discover({ namespace, service }));
   const pairs = found?.instances.map((each) => compared(each, selector)) ?? [];
-  const known = pairs.map(([own]) => own);
-  const near = nearMatchText(pairs[0]?.[1] ?? '', known);
-  if (found) context.output.message(`warning: no instance of ${service} matches ${selectorOption(selector)}${near}`);
+  if (pairs[0] === undefined) return nearServiceText(client, namespace, service);
+  return nearMatchText(
+    pairs[0][1],
+    pairs.map(([own]) => own),
+  );
 }
 
 /**

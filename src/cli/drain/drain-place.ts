@@ -59,7 +59,7 @@ export async function drainPlace(
   }
   let hasWarned = false;
   const drain = async ({ namespace, service }: ServiceName): Promise<number> => {
-    const { header, missesKept } = await client.drain(service, { namespace, selector, reason, ttlMs });
+    const { header, missesKept } = await client.drain(service, { namespace, selector, reason, ttlMs, force: true });
     if (missesKept && !hasWarned) output.message(keptWarning);
     hasWarned ||= missesKept === true;
     return header.revision;

@@ -1,4 +1,4 @@
-// A drain or policy may name what registers later, so a name that matches nothing is only worth a warning.
+// A policy may name what registers later, so a name that matches nothing is only worth a warning.
 import { misspelt } from '../../base/text/nearest-name.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { CliContext } from '../context.ts';
@@ -13,6 +13,14 @@ export function nearMatchText(name: string, known: readonly string[]): string {
   return near === undefined ? '' : `; did you mean ${near}?`;
 }
 
+export async function nearServiceText(client: RollcallClient, namespace: string, service: string): Promise<string> {
+  const all = (await unlessRejected(client.listServices({ namespace })))?.services ?? [];
+  return nearMatchText(
+    service,
+    all.map((each) => each.service),
+  );
+}
+
 /** Returns whether it has warned. */
 export async function warnIfUnknown(
   client: RollcallClient,
@@ -22,11 +30,7 @@ export async function warnIfUnknown(
   if (service === '*') return false;
   const services = (await unlessRejected(client.listServices({ namespace, prefix: service })))?.services;
   if (services === undefined || services.some((each) => each.service === service)) return false;
-  const all = (await unlessRejected(client.listServices({ namespace })))?.services ?? [];
-  const near = nearMatchText(
-    service,
-    all.map((each) => each.service),
-  );
+  const near = await nearServiceText(client, namespace, service);
   output.message(`warning: ${service} has no instance${inNamespace(namespace)}${near}`);
   return true;
 }

@@ -30,6 +30,7 @@ const guard = part('guard', {
   steps: list(z.int(), 'the percentages of its rollout; empty: it is only a guard'),
   stepTimeMs: count('the time with comparable calls that a step needs'),
   minCalls: count('the calls to the version that a step needs'),
+  needsCheck: flag('the rollout continues only with a check'),
   state: z.enum(guardStates).describe('only `watching` can roll back'),
   former: list(share, 'the route that a rollback returns to'),
   startTimeMs: count('Unix milliseconds'),

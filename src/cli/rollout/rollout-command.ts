@@ -82,7 +82,7 @@ export function addRolloutCommand(program: Command, io: CliIo, done: (exitCode: 
     .addOption(durationOption('--max-wait <duration>', 'end as undecided if a step takes this much longer', 900_000))
     .option(
       '--check <command>',
-      'a shell command that must exit with 0 before each next step; repeat it for several',
+      'a shell command that must exit with 0 before each next step, also when you continue; repeat it for several',
       collecting(parseCheck),
     )
     .addOption(
@@ -214,7 +214,7 @@ async function roll(
   if (end.outcome === 'promoted' && !(await callable()).own) throw notRunning(plan);
   if (output.format === 'json') await printJson(context, service, end, notes());
   else {
-    const [result, next] = endText(plan, end, failedCheck, clock.wallMs());
+    const [result, next] = endText(plan, checks, end, failedCheck, clock.wallMs());
     await output.lines([printable(result)]);
     if (end.outcome === 'promoted' && end.progress === undefined && checks.length > 0)
       output.message('no step was left, so the check has not run');
@@ -270,13 +270,15 @@ function rollbackText(policy: TrafficPolicy | undefined, nowMs: number): string 
 /** The result, and the next step. */
 function endText(
   plan: RolloutPlan,
+  checks: readonly string[],
   { outcome, policy, progress }: RolloutEnd,
   failedCheck: string | undefined,
   nowMs: number,
 ): [string, string] {
   const { namespace, service, version } = plan;
   const name = namespace === 'default' ? service : `${service} --namespace ${namespace}`;
-  const again = `\`rollcall rollout ${name} ${quoteIfNeeded(version)}\``;
+  const words = [version, ...checks.flatMap((check) => ['--check', check])].map((word) => quoteIfNeeded(word));
+  const again = `\`rollcall rollout ${name} ${words.join(' ')}\``;
   const byHand = `\`rollcall route ${name}\``;
   const route = policy?.route
     ? `${shareWords(policy.route).join(' ')}, set ${changedByText(policy, nowMs)}`

@@ -123,7 +123,8 @@ class RolloutRun {
       await this.#runCheck(this.#runtime.check, percent, progress.stepMs);
       return !this.#check.hasPassed && this.#isHopeless(progress) ? 'undecided' : undefined;
     }
-    await this.#set(guard.steps.find((step) => step > percent) ?? 100, guard, revision);
+    const needsCheck = this.#runtime.check !== undefined;
+    await this.#set(guard.steps.find((step) => step > percent) ?? 100, { ...guard, needsCheck }, revision);
     return undefined;
   }
 
@@ -207,6 +208,8 @@ class RolloutRun {
       steps: plan.steps ?? (present?.steps.length ? present.steps : defaultSteps),
       stepTimeMs: plan.stepTimeMs ?? present?.stepTimeMs,
       minCalls: plan.minCalls ?? present?.minCalls,
+      // A start takes no next step, so it needs no check.
+      needsCheck: this.#runtime.check !== undefined || (plan.startOnly && present?.needsCheck),
     });
   }
 
@@ -218,6 +221,13 @@ class RolloutRun {
   }
 }
 
-function settingsOf({ minCalls, reporters, steps, stepTimeMs, version }: GuardOptions): GuardOptions {
-  return { version, reporters, steps, stepTimeMs, minCalls };
+function settingsOf({
+  minCalls,
+  needsCheck = false,
+  reporters,
+  steps,
+  stepTimeMs,
+  version,
+}: GuardOptions): GuardOptions {
+  return { version, reporters, steps, stepTimeMs, minCalls, needsCheck };
 }

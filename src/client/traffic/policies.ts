@@ -66,6 +66,7 @@ function toGuard(guard: types.GuardOptions): rollcall.v1.Guard.$Shape {
     steps: [...steps],
     stepTimeMs,
     minCalls: minCalls ?? 0,
+    needsCheck: guard.needsCheck ?? false,
   });
 }
 

@@ -38,6 +38,8 @@ export interface GuardOptions {
   readonly stepTimeMs?: number | undefined;
   /** It also needs this many calls to the version. Default 100. */
   readonly minCalls?: number | undefined;
+  /** You run a check of your own before each next step. Members then reject steps that do not set this. */
+  readonly needsCheck?: boolean | undefined;
 }
 
 /** Give exactly one policy. `null` removes it. */

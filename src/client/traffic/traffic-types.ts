@@ -136,6 +136,8 @@ export interface DrainOptions extends CallOptions {
   readonly reason?: string | undefined;
   /** How long it lasts, 1,000 to 31,536,000,000 (a year). Default: until `undrain`. */
   readonly ttlMs?: number | undefined;
+  /** Drains what registers later, although no instance matches now. Otherwise that fails with UNKNOWN_INSTANCE. */
+  readonly force?: boolean | undefined;
 }
 
 export interface Drained {
@@ -147,7 +149,7 @@ export interface Drained {
   readonly missesKept?: true;
 }
 
-export type UndrainOptions = Omit<DrainOptions, 'ttlMs'>;
+export type UndrainOptions = Omit<DrainOptions, 'force' | 'ttlMs'>;
 
 export interface Undrained {
   readonly header: Header;

@@ -104,8 +104,8 @@ function fromReport(report: rollcall.v1.InstanceReport.$Properties): types.Insta
 export async function drain(send: SendOrder, service: string, options: types.DrainOptions): Promise<types.Drained> {
   checkArguments.name('service', service);
   checkArguments.drain('', options);
-  const { namespace = defaultNamespace, reason = '', selector, signal, ttlMs = 0 } = options;
-  const request = withWholeNumbers({ namespace, service, selector, reason, ttlMs });
+  const { force = false, namespace = defaultNamespace, reason = '', selector, signal, ttlMs = 0 } = options;
+  const request = withWholeNumbers({ namespace, service, selector, reason, ttlMs, force });
   const { header, instances, missesKept } = await send('drain', request, { write: true, signal });
   return { header: fromHeader(header), instances, ...(missesKept && { missesKept }) };
 }

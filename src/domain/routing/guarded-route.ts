@@ -21,6 +21,8 @@ export interface Guard {
   readonly stepTimeMs: number;
   /** It also needs this many calls to the version. */
   readonly minCalls: number;
+  /** Each next step needs the user's own check, so a rollout does not continue without one. */
+  readonly needsCheck: boolean;
   readonly state: (typeof guardStates)[number];
   /** The route from before the guard, without `version`. A rollback returns to it. */
   readonly former: readonly VersionShare[];

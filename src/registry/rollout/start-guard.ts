@@ -3,7 +3,7 @@ import {
   policyTableLimits,
   type RoutePolicy,
 } from '../../core/state-machine/tables/policy-table.ts';
-import { invalidField } from '../../domain/errors.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
 import { noReasons } from '../../domain/call-reasons.ts';
 import {
   type Baseline,
@@ -36,11 +36,16 @@ export function withGuard(route: RoutePolicy, request: GuardRequest, context: Co
   const { nowMs, present } = context;
   const before = present?.policy.guard;
   const continued = before?.state === 'watching' && before.version === version ? before : undefined;
+  if (continued?.needsCheck && !request.needsCheck && steps.length > 0) {
+    const message = `the rollout of ${version} needs its check before each next step; repeat the command with --check`;
+    throw new RollcallError('CALLS_AT_RISK', message, { field: 'route.guard.needs_check' });
+  }
   const former = continued?.former ?? fitting(startingRoute(version, context), context);
   const percent = percentOf(route.shares, version);
   const guard: Guard = {
     ...request,
     reporters: request.reporters.length === 0 && continued ? continued.reporters : request.reporters,
+    needsCheck: request.needsCheck || continued?.needsCheck === true,
     state: percent === 100 ? 'promoted' : 'watching',
     former,
     // It also tells a guard from its predecessor, whatever the clocks say.

@@ -50,7 +50,7 @@ export function DrainForm({ children, effects, isWholePlace, names, selector }: 
   };
   const force = !names && (emptied.length > 0 || effects.length === 0) ? ['--force'] : [];
   const onSubmit = async (reason: string) => {
-    const request = { selector, reason, ttlMs: durationOf(duration) ?? 0 };
+    const request = { selector, reason, ttlMs: durationOf(duration) ?? 0, force: !names };
     const changed = await changeEach('traffic/drain', isWholePlace ? [everyService] : effects, request);
     const drained = changed.flatMap(({ revision, ...each }) =>
       (isWholePlace ? effects : [each]).map(({ namespace, service }) => ({ namespace, service, revision })),

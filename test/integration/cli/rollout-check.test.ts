@@ -34,7 +34,14 @@ it('a step passes only once each check has passed', async () => {
   expect(await roll('40s')).toMatchObject({
     exitCode: 7,
     stdout: expect.stringMatching(/^undecided: the check fails: .* 4: no orders$/m),
+    stderr: expect.stringContaining(`continue with \`rollcall rollout web v2 --check true --check ${script}\``),
   });
+  const forgotten = await cluster.clock.advanceDuring(cluster.cli('rollout web v2'));
+  expect(forgotten).toMatchObject({ exitCode: 6, stderr: expect.stringContaining('repeat the command with --check') });
+  await cluster.must('rollout web v2 --start-only');
+  await cluster.must('route web --guard');
+  expect(await cluster.clock.advanceDuring(cluster.cli('rollout web v2'))).toMatchObject({ exitCode: 6 });
+  expect((await cluster.client().getRollout('web')).policy?.route?.shares).toEqual([{ version: 'v2', percent: 20 }]);
   writeFileSync(healthy, '');
   writeFileSync(log, '');
   expect(await roll('1h')).toMatchObject({ exitCode: 0 });

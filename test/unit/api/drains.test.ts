@@ -61,7 +61,7 @@ describe('a drain', () => {
     [{ id: 'gone' }, 0, ['a', 'b', 'c']],
   ])('of %j excludes %i instances until it ends', async (selector, instances, left) => {
     const double = filled();
-    const response = await drain(double, { selector, reason: 'disk' });
+    const response = await drain(double, { selector, reason: 'disk', force: instances === 0 });
     expect(response).toMatchObject({ instances, header: { revision: double.replica.driver.revision } });
     expect(await callable(double)).toEqual(left);
     expect(await undrain(double, { selector })).toMatchObject({ existed: true });
@@ -131,7 +131,7 @@ describe('a drain', () => {
 
   it('is rejected above drainsMax, unless it replaces one or its caller has a share left', async () => {
     const double = filled();
-    const nth = (i: number) => drain(double, { selector: { id: `i${i}` } });
+    const nth = (i: number) => drain(double, { selector: { id: `i${i}` }, force: true });
     for (let i = 1; i < apiLimits.drainsMax; i++) {
       const selector = { kind: 'id', value: `i${i}` } as const;
       const drained = {
@@ -264,7 +264,7 @@ describe('a drain', () => {
     role('read');
     await expect(drain(double, { selector: { all: true } })).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
     role('operate');
-    const { header } = await drain(double, { selector: { version: '2' }, reason: 'bad build' });
+    const { header } = await drain(double, { selector: { version: '2' }, reason: 'bad build', force: true });
     await expect(callable(double)).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
     const line = { method: 'Drain', actor: 'cert:op', target: 'default/web (version 2)', reason: 'bad build' };
     expect(changes).toMatchObject([{ ...line, revision: header.revision }]);

@@ -49,7 +49,7 @@ function deregister(port: number) {
 }
 
 function drain(selector: rollcall.v1.DrainSelector.$Properties) {
-  const request = parseDrain(v1.DrainRequest.encode({ ...web, selector }).finish());
+  const request = parseDrain(v1.DrainRequest.encode({ ...web, selector, force: true }).finish());
   return cluster.outcome(services().traffic.drain(request, root));
 }
 
@@ -394,7 +394,10 @@ describe('differences', () => {
       for (const [change, readers] of all) {
         if ('register' in change) await register(...change.register);
         else if ('deregister' in change) await deregister(change.deregister);
-        else if ('policy' in change) await setPolicy(change.policy);
+        else if ('policy' in change)
+          await setPolicy(change.policy).catch((error: unknown) =>
+            expect(error).toHaveProperty('reason', 'CALLS_AT_RISK'),
+          );
         else if ('drain' in change) {
           await undrain(drained);
           await drain((drained = change.drain));

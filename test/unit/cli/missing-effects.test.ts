@@ -9,10 +9,10 @@ describe('a route', () => {
   it.each(['table', 'json'])('that names no running version warns, also at a share of 0 (%s)', async (format) => {
     const shop = await Shop.start('1.0.0', '1.1.0');
     expect((await shop.run('route web 1.1.0=10')).text).not.toContain('warning');
-    const { code, text } = await shop.run(`route web v1.1.0=0 --output ${format}`);
+    const { code, text } = await shop.run(`route web v1.1.0=0 1.1.0=5 --output ${format}`);
     expect(code).toBe(exitCodes.ok);
     expect(text).toContain('warning: no instance has the version v1.1.0; did you mean 1.1.0?');
-    expect(text).toMatch(/shares that have changed: (?=.*1\.0\.0 from 90% to 50%)(?=.*1\.1\.0 from 10% to 50%)/);
+    expect(text).toMatch(/shares that have changed: (?=.*1\.0\.0 from 90% to 95%)(?=.*1\.1\.0 from 10% to 5%)/);
   });
 
   it('that gives all calls to a version without instances is not a finished rollout', async () => {
@@ -36,14 +36,18 @@ it('a mistyped name gets a warning with the near match', async () => {
     ['route wbe v2=10', service],
     ['policy wbe --warm-up 1m', service],
     ['fail-open wbe off', service],
-    ['drain wbe --all --output json', service],
-    ['deregister wbe --id web-1', service],
-    ['drain web --version v1.1.0', 'matches --version v1.1.0; did you mean 1.1.0?'],
+    ['deregister wbe --id web-1', 'did you mean web?'],
     ['drain web --id web1 --undo', 'did you mean web-1?'],
-    ['drain web --id 3fa9c1d', 'did you mean 3fa9c1d@docker-seven?'],
     ['deregister web --id web1', 'did you mean web-1?'],
   ] as const) {
     expect([line, await shop.run(line)]).toEqual([line, outcome(exitCodes.ok, text)]);
+  }
+  for (const [scope, meant] of [
+    ['wbe --all --output json', 'web'],
+    ['web --version v1.1.0', '1.1.0'],
+    ['web --id 3fa9c1d', '3fa9c1d@docker-seven'],
+  ]) {
+    expect(await shop.run(`drain ${scope}`)).toEqual(outcome(exitCodes.notFound, `did you mean ${meant}?`));
   }
 });
 
@@ -59,10 +63,10 @@ it('removing a policy says if that of the namespace applies instead', async () =
   expect(await shop.run('fail-open web --remove')).toEqual(outcome(exitCodes.ok, "of '*' applies to web: off"));
 });
 
-it('a drain that matches nothing does not end with an acknowledgement', async () => {
+it('a forced drain that matches nothing does not end with an acknowledgement', async () => {
   const shop = await Shop.start('v1');
   await shop.client.resolve('web');
-  const { code, text } = await shop.run('drain web --id typo --wait 3s');
+  const { code, text } = await shop.run('drain web --id typo --wait 3s --force');
   expect([code, text.trimEnd().split('\n').at(-1)]).toEqual([exitCodes.ok, 'no instance was drained']);
 });
 

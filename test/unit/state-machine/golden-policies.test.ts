@@ -69,6 +69,7 @@ it('golden files for guards, zones and warm-up (feature level 10)', () => {
     steps: [5, 100],
     stepTimeMs: 120_000,
     minCalls: 100,
+    needsCheck: false,
     state: 'rolled-back',
     former: [{ version: 'v0', percent: 0 }],
     startTimeMs: 1_000_000,
@@ -147,7 +148,14 @@ it('golden files for the baseline of a guard (feature level 11)', () => {
       reasons: reasonsOf((_, i) => i + 1),
     },
   };
-  const steps = { steps: [5, 100], stepTimeMs: 120_000, minCalls: 100, former: [], startTimeMs: 1_000_000 };
+  const steps = {
+    steps: [5, 100],
+    stepTimeMs: 120_000,
+    minCalls: 100,
+    needsCheck: false,
+    former: [],
+    startTimeMs: 1_000_000,
+  };
   const guard = { version: 'v2', reporters: [], state: 'watching', evidence: '', baseline, ...steps } as const;
   const policy = { kind: 'route', shares: [{ version: 'v2', percent: 5 }], reviewAfterMs: 1_000, guard } as const;
   const commands = new Map([['guard', encodePolicyCommand({ kind: 'set-if', ...web, policy, revision: 0 })]]);
@@ -156,6 +164,34 @@ it('golden files for the baseline of a guard (feature level 11)', () => {
   for (const command of golden('policies-v11.hex', commands).values())
     driver.apply({ kind: 'change-table', table: 'policies', command });
   const { state } = reload(golden('state-policies-v11.hex', new Map(driver.flush())), driver.state.position);
+  expect(policyOf(state.table('policies'), 'route', web)?.policy).toEqual(policy);
+});
+
+it('golden files for a guard that needs a check (feature level 12)', () => {
+  const web = { namespace: 'default', service: 'web' };
+  const calls = {
+    calls: 6,
+    errors: 1,
+    clientErrors: 2,
+    latency: { first: 13, counts: [5] },
+    reasons: reasonsOf((_, i) => i),
+  };
+  const steps = { steps: [5, 100], stepTimeMs: 120_000, minCalls: 100, needsCheck: true, former: [], startTimeMs: 1 };
+  const guard = {
+    version: 'v2',
+    reporters: [],
+    state: 'watching',
+    evidence: '',
+    baseline: { versions: ['v1'], calls },
+    ...steps,
+  } as const;
+  const policy = { kind: 'route', shares: [{ version: 'v2', percent: 5 }], reviewAfterMs: 1_000, guard } as const;
+  const commands = new Map([['guard', encodePolicyCommand({ kind: 'set-if', ...web, policy, revision: 0 })]]);
+  const driver = new Driver();
+  driver.raiseLevel(12);
+  for (const command of golden('policies-v12.hex', commands).values())
+    driver.apply({ kind: 'change-table', table: 'policies', command });
+  const { state } = reload(golden('state-policies-v12.hex', new Map(driver.flush())), driver.state.position);
   expect(policyOf(state.table('policies'), 'route', web)?.policy).toEqual(policy);
 });
 

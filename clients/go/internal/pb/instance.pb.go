@@ -146,21 +146,23 @@ const (
 	CheckFailure_CHECK_FAILURE_STATUS      CheckFailure = 7
 	CheckFailure_CHECK_FAILURE_SILENT      CheckFailure = 8
 	CheckFailure_CHECK_FAILURE_REPORTED    CheckFailure = 9
+	CheckFailure_CHECK_FAILURE_PENDING     CheckFailure = 10
 )
 
 // Enum value maps for CheckFailure.
 var (
 	CheckFailure_name = map[int32]string{
-		0: "CHECK_FAILURE_UNSPECIFIED",
-		1: "CHECK_FAILURE_REFUSED",
-		2: "CHECK_FAILURE_TIMEOUT",
-		3: "CHECK_FAILURE_UNREACHABLE",
-		4: "CHECK_FAILURE_NAME",
-		5: "CHECK_FAILURE_TLS",
-		6: "CHECK_FAILURE_PROTOCOL",
-		7: "CHECK_FAILURE_STATUS",
-		8: "CHECK_FAILURE_SILENT",
-		9: "CHECK_FAILURE_REPORTED",
+		0:  "CHECK_FAILURE_UNSPECIFIED",
+		1:  "CHECK_FAILURE_REFUSED",
+		2:  "CHECK_FAILURE_TIMEOUT",
+		3:  "CHECK_FAILURE_UNREACHABLE",
+		4:  "CHECK_FAILURE_NAME",
+		5:  "CHECK_FAILURE_TLS",
+		6:  "CHECK_FAILURE_PROTOCOL",
+		7:  "CHECK_FAILURE_STATUS",
+		8:  "CHECK_FAILURE_SILENT",
+		9:  "CHECK_FAILURE_REPORTED",
+		10: "CHECK_FAILURE_PENDING",
 	}
 	CheckFailure_value = map[string]int32{
 		"CHECK_FAILURE_UNSPECIFIED": 0,
@@ -173,6 +175,7 @@ var (
 		"CHECK_FAILURE_STATUS":      7,
 		"CHECK_FAILURE_SILENT":      8,
 		"CHECK_FAILURE_REPORTED":    9,
+		"CHECK_FAILURE_PENDING":     10,
 	}
 )
 
@@ -1452,7 +1455,7 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\x18INSTANCE_STATUS_STARTING\x10\x01\x12\x16\n" +
 	"\x12INSTANCE_STATUS_UP\x10\x02\x12\x1c\n" +
 	"\x18INSTANCE_STATUS_DRAINING\x10\x03\x12\x18\n" +
-	"\x14INSTANCE_STATUS_DOWN\x10\x04*\x9d\x02\n" +
+	"\x14INSTANCE_STATUS_DOWN\x10\x04*\xb8\x02\n" +
 	"\fCheckFailure\x12\x1d\n" +
 	"\x19CHECK_FAILURE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15CHECK_FAILURE_REFUSED\x10\x01\x12\x19\n" +
@@ -1463,7 +1466,9 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\x16CHECK_FAILURE_PROTOCOL\x10\x06\x12\x18\n" +
 	"\x14CHECK_FAILURE_STATUS\x10\a\x12\x18\n" +
 	"\x14CHECK_FAILURE_SILENT\x10\b\x12\x1a\n" +
-	"\x16CHECK_FAILURE_REPORTED\x10\tb\x06proto3"
+	"\x16CHECK_FAILURE_REPORTED\x10\t\x12\x19\n" +
+	"\x15CHECK_FAILURE_PENDING\x10\n" +
+	"b\x06proto3"
 
 var (
 	file_rollcall_goclient_instance_proto_rawDescOnce sync.Once

@@ -2188,6 +2188,7 @@ type DrainRequest struct {
 	Selector      *DrainSelector         `protobuf:"bytes,3,opt,name=selector,proto3" json:"selector,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	TtlMs         uint64                 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	Force         bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2255,6 +2256,13 @@ func (x *DrainRequest) GetTtlMs() uint64 {
 		return x.TtlMs
 	}
 	return 0
+}
+
+func (x *DrainRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type DrainResponse struct {
@@ -2564,6 +2572,7 @@ type Guard struct {
 	Steps         []uint32               `protobuf:"varint,3,rep,packed,name=steps,proto3" json:"steps,omitempty"`
 	StepTimeMs    uint64                 `protobuf:"varint,4,opt,name=step_time_ms,json=stepTimeMs,proto3" json:"step_time_ms,omitempty"`
 	MinCalls      uint32                 `protobuf:"varint,5,opt,name=min_calls,json=minCalls,proto3" json:"min_calls,omitempty"`
+	NeedsCheck    bool                   `protobuf:"varint,10,opt,name=needs_check,json=needsCheck,proto3" json:"needs_check,omitempty"`
 	State         GuardState             `protobuf:"varint,6,opt,name=state,proto3,enum=rollcall.goclient.GuardState" json:"state,omitempty"`
 	Former        []*VersionShare        `protobuf:"bytes,7,rep,name=former,proto3" json:"former,omitempty"`
 	StartTimeMs   uint64                 `protobuf:"varint,8,opt,name=start_time_ms,json=startTimeMs,proto3" json:"start_time_ms,omitempty"`
@@ -2635,6 +2644,13 @@ func (x *Guard) GetMinCalls() uint32 {
 		return x.MinCalls
 	}
 	return 0
+}
+
+func (x *Guard) GetNeedsCheck() bool {
+	if x != nil {
+		return x.NeedsCheck
+	}
+	return false
 }
 
 func (x *Guard) GetState() GuardState {
@@ -6670,13 +6686,14 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\bcallable\x18\x03 \x01(\rR\bcallable\x12\x18\n" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x1f\n" +
 	"\vhas_gateway\x18\x05 \x01(\bR\n" +
-	"hasGateway\"\xb3\x01\n" +
+	"hasGateway\"\xc9\x01\n" +
 	"\fDrainRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12<\n" +
 	"\bselector\x18\x03 \x01(\v2 .rollcall.goclient.DrainSelectorR\bselector\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x15\n" +
-	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMs\"\x89\x01\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMs\x12\x14\n" +
+	"\x05force\x18\x06 \x01(\bR\x05force\"\x89\x01\n" +
 	"\rDrainResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x1c\n" +
 	"\tinstances\x18\x02 \x01(\rR\tinstances\x12\x1f\n" +
@@ -6699,14 +6716,17 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x05guard\x18\x03 \x01(\v2\x18.rollcall.goclient.GuardR\x05guard\x12$\n" +
 	"\vif_revision\x18\x04 \x01(\x04H\x00R\n" +
 	"ifRevision\x88\x01\x01B\x0e\n" +
-	"\f_if_revision\"\xc2\x02\n" +
+	"\f_if_revision\"\xe3\x02\n" +
 	"\x05Guard\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1c\n" +
 	"\treporters\x18\x02 \x03(\tR\treporters\x12\x14\n" +
 	"\x05steps\x18\x03 \x03(\rR\x05steps\x12 \n" +
 	"\fstep_time_ms\x18\x04 \x01(\x04R\n" +
 	"stepTimeMs\x12\x1b\n" +
-	"\tmin_calls\x18\x05 \x01(\rR\bminCalls\x123\n" +
+	"\tmin_calls\x18\x05 \x01(\rR\bminCalls\x12\x1f\n" +
+	"\vneeds_check\x18\n" +
+	" \x01(\bR\n" +
+	"needsCheck\x123\n" +
 	"\x05state\x18\x06 \x01(\x0e2\x1d.rollcall.goclient.GuardStateR\x05state\x127\n" +
 	"\x06former\x18\a \x03(\v2\x1f.rollcall.goclient.VersionShareR\x06former\x12\"\n" +
 	"\rstart_time_ms\x18\b \x01(\x04R\vstartTimeMs\x12\x1a\n" +

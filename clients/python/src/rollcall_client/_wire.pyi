@@ -102,6 +102,7 @@ class CheckFailure(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CHECK_FAILURE_STATUS: _ClassVar[CheckFailure]
     CHECK_FAILURE_SILENT: _ClassVar[CheckFailure]
     CHECK_FAILURE_REPORTED: _ClassVar[CheckFailure]
+    CHECK_FAILURE_PENDING: _ClassVar[CheckFailure]
 
 class SessionRegisterMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -175,6 +176,7 @@ CHECK_FAILURE_PROTOCOL: CheckFailure
 CHECK_FAILURE_STATUS: CheckFailure
 CHECK_FAILURE_SILENT: CheckFailure
 CHECK_FAILURE_REPORTED: CheckFailure
+CHECK_FAILURE_PENDING: CheckFailure
 SESSION_REGISTER_MODE_START: SessionRegisterMode
 SESSION_REGISTER_MODE_RESTORE: SessionRegisterMode
 CHECK_KIND_UNSPECIFIED: CheckKind

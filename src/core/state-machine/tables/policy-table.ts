@@ -157,8 +157,9 @@ type StoredForm =
   | Exclude<Policy, RoutePolicy>
   | Omit<RoutePolicy, 'guard'>
   | (GuardedRoute & { readonly kind: 'guarded-route' })
-  | (GuardedRoute & { readonly kind: 'measured-route'; readonly baseline: Baseline });
-type GuardedRoute = Omit<RoutePolicy, 'guard' | 'kind'> & { readonly guard: Omit<Guard, 'baseline'> };
+  | (GuardedRoute & { readonly kind: 'measured-route'; readonly baseline: Baseline })
+  | (GuardedRoute & { readonly kind: 'checked-route'; readonly baselines: readonly Baseline[] });
+type GuardedRoute = Omit<RoutePolicy, 'guard' | 'kind'> & { readonly guard: Omit<Guard, 'baseline' | 'needsCheck'> };
 
 const sharesShape = listOf(fields<VersionShare>({ version: text, percent: varint }), policyTableLimits.sharesMax);
 const guardShape = fields<GuardedRoute['guard']>({
@@ -216,11 +217,19 @@ const storedShape = variant<StoredForm>('policy', {
     guard: guardShape,
     baseline: baselineShape,
   }),
+  'checked-route': fields({
+    shares: sharesShape,
+    reviewAfterMs: varint,
+    guard: guardShape,
+    baselines: listOf(baselineShape, 1),
+  }),
 });
 const policyShape: Shape<Policy> = {
   write: (to, policy) => {
     if (policy.kind !== 'route' || policy.guard === undefined) return storedShape.write(to, policy);
-    const [route, { baseline }] = [{ ...policy, guard: policy.guard }, policy.guard];
+    const [route, { baseline, needsCheck }] = [{ ...policy, guard: policy.guard }, policy.guard];
+    if (needsCheck)
+      return storedShape.write(to, { ...route, baselines: baseline ? [baseline] : [], kind: 'checked-route' });
     storedShape.write(
       to,
       baseline ? { ...route, baseline, kind: 'measured-route' } : { ...route, kind: 'guarded-route' },
@@ -228,10 +237,16 @@ const policyShape: Shape<Policy> = {
   },
   read: (reader) => {
     const stored = storedShape.read(reader);
-    if (stored.kind !== 'measured-route')
-      return stored.kind === 'guarded-route' ? { ...stored, kind: 'route' } : stored;
-    const { baseline, guard, reviewAfterMs, shares } = stored;
-    return { kind: 'route', shares, reviewAfterMs, guard: { baseline, ...guard } };
+    if (!('guard' in stored)) return stored;
+    const { guard, kind, reviewAfterMs, shares } = stored;
+    const baseline =
+      kind === 'measured-route' ? stored.baseline : kind === 'checked-route' ? stored.baselines[0] : undefined;
+    return {
+      kind: 'route',
+      shares,
+      reviewAfterMs,
+      guard: { ...(baseline && { baseline }), ...guard, needsCheck: kind === 'checked-route' },
+    };
   },
 };
 const commandShape = variant<PolicyCommand>('change of a policy', {

@@ -60,9 +60,9 @@ export const trafficMethods: Methods<'Traffic'> = {
   },
   Drain: {
     permission: { on: 'each', verb: 'operate' },
-    errors: ['RIGHTS_CHANGED', 'MEMBER_BEHIND', ...writeErrors],
+    errors: ['UNKNOWN_INSTANCE', 'RIGHTS_CHANGED', 'MEMBER_BEHIND', ...writeErrors],
     errorNote: partialWriteNote,
-    example: { service: 'web', selector: { id: 'gone' } },
+    example: { service: 'web', selector: { id: 'gone' }, force: true },
     handle: ({ traffic }, request, caller) => traffic.drain(parseDrain(request), caller),
   },
   Undrain: {
@@ -74,7 +74,7 @@ export const trafficMethods: Methods<'Traffic'> = {
   },
   SetPolicy: {
     permission: { on: 'each', verb: 'operate' },
-    errors: ['CHANGED_MEANWHILE', ...guardedWriteErrors],
+    errors: ['CALLS_AT_RISK', 'CHANGED_MEANWHILE', ...guardedWriteErrors],
     errorNote: partialWriteNote,
     example: { service: 'web', route: {} },
     handle: ({ traffic }, request, caller) => traffic.setPolicy(parseSetPolicy(request), caller),

@@ -1,7 +1,7 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { invalidField } from '../../../domain/errors.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import { inTurns } from '../../../base/in-turns.ts';
 import { isEveryService, isPlace, type Place, placeKinds } from '../../../domain/instances/host.ts';
@@ -85,6 +85,11 @@ export async function changeDrain(
     : { kind: await removalKind(replica, request), ...service, selector };
   if (isPut) await checkCaughtUp(replica, () => checkCapacity(replica.state, request, actor));
   const target = place === undefined ? serviceTarget(service) : '*';
+  if (isPut && !request.force && place === undefined && !coversSome(replica.state, request)) {
+    await replica.readBarrier();
+    access.check(method, caller, () => [target]);
+    if (!coversSome(replica.state, request)) throw coversNone(request);
+  }
   const result = await writeAllowed(access, replica, {
     body: tableChange(drainTableName, encodeDrainCommand(command), 'selector'),
     caller,
@@ -184,15 +189,29 @@ function allViews(state: Registry, name: ServiceName): Uint8Array[] {
   ];
 }
 
-function checkCapacity(state: Registry, { namespace, selector, service }: DrainRequest, identity: string): void {
+function isStored(state: Registry, { namespace, selector, service }: DrainRequest): boolean {
+  return [...drainsOf(state.table(drainTableName), namespace, service)].some(
+    (drain) => drain.selector.kind === selector.kind && drain.selector.value === selector.value,
+  );
+}
+
+/** After a drain with a mistyped name, a script would stop an instance that still gets calls. */
+function coversSome(state: Registry, request: DrainRequest): boolean {
+  return countCovered(state, request, request.selector) > 0 || isStored(state, request);
+}
+
+function coversNone(request: DrainRequest): RollcallError {
+  const which = request.selector.kind === 'all' ? '' : ` with the ${printed(request.selector)}`;
+  const message = `${serviceTarget(request)} has no instance${which}; nothing was drained`;
+  return new RollcallError('UNKNOWN_INSTANCE', message, { field: 'selector' });
+}
+
+function checkCapacity(state: Registry, request: DrainRequest, identity: string): void {
+  const { namespace } = request;
   const table = state.table(drainTableName);
   if (table.size.followed < apiLimits.drainsMax) return;
-  const drains = [...allDrains(table)];
-  const exists = drains.some((drain) => {
-    const isSame = drain.selector.kind === selector.kind && drain.selector.value === selector.value;
-    return isSame && drain.namespace === namespace && drain.service === service;
-  });
-  if (exists || fitsShare(apiLimits.drainsMax, drains, { identity, namespace })) return;
+  if (isStored(state, request) || fitsShare(apiLimits.drainsMax, [...allDrains(table)], { identity, namespace }))
+    return;
   const problem = `would exceed the limit of ${apiLimits.drainsMax} drains per cluster`;
   throw invalidField('selector', `${problem}; end some first`);
 }

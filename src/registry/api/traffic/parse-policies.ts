@@ -167,7 +167,8 @@ function guardOf(
     );
   const stepTimeMs = values.step_time_ms || guardLimits.stepTimeMsDefault;
   checkRange('route.guard.step_time_ms', stepTimeMs, guardLimits.stepTimeMsMin, guardLimits.stepTimeMsMax);
-  return { version, reporters, steps, stepTimeMs, minCalls: values.min_calls || guardLimits.minCallsDefault };
+  const minCalls = values.min_calls || guardLimits.minCallsDefault;
+  return { version, reporters, steps, stepTimeMs, minCalls, needsCheck: values.needs_check };
 }
 
 export function tlsOf({ values: { certificate, names, trust } }: NonNullable<Given['tls']>): TlsPolicy {

@@ -85,7 +85,7 @@ export function parseExplain(bytes: Uint8Array): ExplainRequest {
 export function parseDrain(bytes: Uint8Array): DrainRequest {
   const values = decodeRequest(tables.DrainRequest, bytes).values;
   const { ttl_ms: ttlMs } = values;
-  const request = { ...drainedIn(values), reason: values.reason, ttlMs };
+  const request = { ...drainedIn(values), reason: values.reason, ttlMs, force: values.force };
   checkReason('reason', values.reason);
   if (ttlMs !== 0) checkRange('ttl_ms', ttlMs, apiLimits.drainTtlMsMin, apiLimits.drainTtlMsMax);
   return request;

@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import { type Feature, levelAllows } from '../../../domain/feature-levels.ts';
 import { fitsShare } from '../../../domain/limits/reserve.ts';
+import { raisedText, raisedVersions } from '../../../domain/routing/raised-versions.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -64,6 +65,8 @@ export async function changePolicy(
   await needFeature(replica, ...featureOf(request));
   if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkCapacity(replica.state, request, actor));
   if (policy.kind === 'tls') await checkMayChangeTls(parts, request, policy, caller);
+  // Members compute the route of a rollout's step from the former one.
+  if (policy.kind === 'route' && !request.guard?.steps.length) await checkRaisesNone(parts, request, policy, caller);
   const written =
     policy.kind === 'route' && (request.guard ?? request.ifRevision) !== undefined
       ? await changeRouteIf(parts, request, policy, caller)
@@ -97,8 +100,24 @@ async function checkMayChangeTls(
   if (risk !== undefined) throw new RollcallError('CALLS_AT_RISK', risk);
 }
 
+async function checkRaisesNone(
+  { access, guards, replica }: PolicyParts,
+  request: SetPolicyRequest,
+  { shares }: RoutePolicy,
+  caller: Caller,
+): Promise<void> {
+  await replica.readBarrier();
+  access.check('SetPolicy', caller, () => [serviceTarget(request)]);
+  const present = policyOf(replica.state.table(policyTableName), 'route', request);
+  // A request for another revision fails later, for that reason.
+  if (present === undefined || (request.ifRevision ?? present.revision) !== present.revision) return;
+  const raised = raisedVersions(present.policy.shares, shares, guards.versionsOf(request));
+  if (raised.length > 0) throw new RollcallError('CALLS_AT_RISK', raisedText(raised), { field: 'route.shares' });
+}
+
 function featureOf({ guard, ifRevision, policy }: SetPolicyRequest): [field: string, feature: Feature] {
   const field = policy.kind.replace('-', '_');
+  if (guard?.needsCheck) return ['route.guard.needs_check', 'guard-check'];
   if ((guard ?? ifRevision) !== undefined) return [guard ? 'route.guard' : 'route.if_revision', 'route-guard'];
   if (policy.kind === 'warm-up' || policy.kind === 'zones') return [field, 'balancing-policies'];
   return [field, policy.kind === 'fail-open' ? 'fail-open' : 'policies'];
@@ -125,7 +144,12 @@ async function changeRouteIf(
     const isMeasured = begins && levelAllows(replica.state.featureLevel, 'guard-baseline');
     const calls = isMeasured ? await recentCalls.totalOf(serviceTarget(request)) : undefined;
     const policy = guard
-      ? withGuard(route, guard, { present, calls, versions: guards.versionsOf(request), nowMs: clock.wallMs() })
+      ? withGuard(route, guard, {
+          present,
+          calls,
+          versions: [...new Set(guards.versionsOf(request))],
+          nowMs: clock.wallMs(),
+        })
       : route;
     const result = await write(parts, request, { kind: 'set-if', namespace, service, policy, revision }, caller);
     if (result.existed) return { existed: present !== undefined, revision: result.revision };

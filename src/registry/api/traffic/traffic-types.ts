@@ -78,11 +78,12 @@ export interface DrainRequest extends ServiceName {
   readonly reason: string;
   /** 0: until it is ended. */
   readonly ttlMs: number;
+  readonly force?: boolean;
 }
 
 export type DrainResponse = WithHeader<wire.DrainResponse>;
 
-export type UndrainRequest = Omit<DrainRequest, 'ttlMs'>;
+export type UndrainRequest = Omit<DrainRequest, 'force' | 'ttlMs'>;
 
 export type UndrainResponse = WithHeader<wire.UndrainResponse>;
 

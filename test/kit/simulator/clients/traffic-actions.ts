@@ -28,7 +28,11 @@ export async function traffic(process: ClientProcess, draw: Draw): Promise<void>
   const ttlMs = draw.chance(0.7) ? draw.within(1_000, 8_000) * ttlScale : 0;
   await process.call({ kind, service, id, ttlMs }, async () =>
     featureGated(async () => {
-      const { header } = await process.client.drain(service, { selector, ...(ttlMs > 0 ? { ttlMs } : {}) });
+      const { header } = await process.client.drain(service, {
+        selector,
+        force: true,
+        ...(ttlMs > 0 ? { ttlMs } : {}),
+      });
       return okOutcome(header);
     }),
   );
