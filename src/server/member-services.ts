@@ -8,6 +8,7 @@ import { LocalCallers } from '../registry/api/map/local-callers.ts';
 import { LocksApi } from '../registry/api/locks/locks-api.ts';
 import { type ClusterApiOptions, ReplicaClusterApi } from '../registry/api/cluster/cluster-api.ts';
 import { permissions } from '../registry/api/methods/all.ts';
+import type { AddressRules } from '../registry/api/registry/address-guard.ts';
 import { ReplicatedRegistryApi } from '../registry/api/registry/registry-api.ts';
 import { ClusterView } from '../registry/routing/cluster-view.ts';
 import { noRemotes, type RemoteSource } from '../registry/routing/remote-types.ts';
@@ -64,6 +65,8 @@ export interface MemberServicesOptions {
   readonly watchLimits?: Partial<WatchHubLimits>;
   /** How this member checks instances, and where it listens itself. Default: it checks none. */
   readonly health?: { readonly probe: Probe | undefined; readonly listeners: () => readonly Listener[] };
+  /** Default: all addresses are accepted. */
+  readonly addresses?: AddressRules;
   /** Default: the member has no certificate. */
   readonly tls?: { readonly validity: () => Validity; readonly issuerOf?: IssuerOf } | undefined;
   readonly clientAuthorities?: () => readonly string[];
@@ -109,14 +112,14 @@ export interface MemberServices {
 
 /** Creates a member's services and subscribes them to the entries that its replica applies. */
 export function composeServices(options: MemberServicesOptions): MemberServices {
-  const { replica, clock, random, limits, onFatal } = options;
+  const { addresses, replica, clock, random, limits, onFatal } = options;
   const hub = watchHubOf(options);
   const { callsInFlightMax: callsMax, callsPerIdentityMax, watchesPerConnectionMax } = limits;
   const admission = new Admission({ callsMax, callsPerIdentityMax });
   const quotas = new Quotas(options.memory);
   quotas.add('calls', admission);
   const access = accessOf(options);
-  const sessions = new SessionHub({ replica, access, clock, random, onFatal, quotas });
+  const sessions = new SessionHub({ replica, access, addresses, clock, random, onFatal, quotas });
   const callers = new LocalCallers({
     state: () => replica.state,
     clock,
@@ -131,6 +134,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
   const registry = new ReplicatedRegistryApi({
     ...parts,
+    addresses,
     sessions,
     watchesPerConnectionMax,
     elsewhere: { clusters, clock },

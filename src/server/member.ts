@@ -14,6 +14,8 @@ import type { Access, AccessChange, AccessDenial, SecretRead } from '../registry
 import type { CompanyLogin } from '../registry/auth/company-login.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import type { SpanSource } from '../domain/call-span.ts';
+import type { TargetRules } from '../daemon/net/targets.ts';
+import { addressRules } from './address-rules.ts';
 import { isLoopback } from '../base/net/loopback.ts';
 import type { WireName } from '../frontends/grpc/client-wire.ts';
 import { GrpcServer } from '../frontends/grpc/grpc-server.ts';
@@ -213,6 +215,7 @@ export class Member {
       onContact: options.onRemoteContact,
     });
     this.omitted = new OmittedInstances(clock);
+    const targets = this.#targetRules();
     const services = composeServices({
       ...options,
       clientAuthorities: () => options.tls?.source.material.clientAuthorities ?? [],
@@ -220,7 +223,8 @@ export class Member {
       remotes: this.#remotes,
       watchLimits: this.shares.watches,
       replica,
-      health: { probe: this.#probe(), listeners: () => ownListeners(this.#listening(), advertised) },
+      health: { probe: this.#probe(targets), listeners: () => ownListeners(this.#listening(), advertised) },
+      addresses: addressRules(targets),
       onFatal,
       onError: this.onError,
     });
@@ -404,18 +408,20 @@ export class Member {
   }
 
   /** Returns undefined if health checks are disabled. */
-  #probe(): Probe | undefined {
+  #probe(targets: Omit<TargetRules, 'listening'>): Probe | undefined {
+    if (!this.#options.checks.enabled) return undefined;
+    return new Prober({ ...targets, listeners: () => this.#health.listeners }).probe;
+  }
+
+  #targetRules(): Omit<TargetRules, 'listening'> {
     const { checks, tls } = this.#options;
-    const { enabled, networks } = checks;
-    if (!enabled) return undefined;
     // A local proxy makes the member reachable remotely, wherever it listens.
     const isBehindProxy = tls?.allowsLocalPlaintext === false;
-    return new Prober({
-      networks,
+    return {
+      networks: checks.networks,
       // On a remotely reachable member, loopback checks would expose this machine's local services.
       allowsLoopback: !isBehindProxy && this.#listening().every(({ host }) => isLoopback(host)),
-      listeners: () => this.#health.listeners,
-    }).probe;
+    };
   }
 
   async #stop(graceMs: number): Promise<void> {

@@ -14,7 +14,6 @@ import { checkAsMember, instanceOf, withInstanceOptions } from './instance-optio
 import { runTimes } from '../run/run-plan.ts';
 import { lostError, Presence } from '../run/run-presence.ts';
 import { retryNotice, failureSummary } from '../output/retry-text.ts';
-import { noteLoopback } from './loopback-note.ts';
 import { noteVersion } from './version-text.ts';
 import { checkTtl } from '../../domain/limits/field-checks.ts';
 import { collecting, formatDuration, parseDuration, parseEndpoint, parseInteger } from '../values.ts';
@@ -75,7 +74,6 @@ export function addRegisterCommand(program: Command, io: CliIo): void {
       const options = requestOf(service, flags, context);
       const { ttl: ttlMs, keepAlive, dryRun, versionLabel } = flags;
       noteVersion(context.output, versionLabel);
-      noteLoopback(context, options.instance);
       if (dryRun === true) await printRequest(context, options);
       else if (keepAlive === true && ttlMs !== undefined) {
         await withRetryNotices(context, (client) => keep(client, context, { ...options, ttlMs }));

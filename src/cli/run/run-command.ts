@@ -10,7 +10,6 @@ import { withHealthOptions } from '../instances/health-option.ts';
 import { type InstanceFlags, instanceOf, withInstanceOptions } from '../instances/instance-options.ts';
 import { checkTtl, collecting, durationOption, parseEndpoint, parseInteger } from '../values.ts';
 import { noteVersion } from '../instances/version-text.ts';
-import { noteLoopback } from '../instances/loopback-note.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { ownAddress } from '../../client/connection/own-address.ts';
 import { freePort } from './free-port.ts';
@@ -273,7 +272,6 @@ async function planOf(
   const port = portEnv === undefined ? '' : String(await freePort());
   const endpoint = await withOwnAddress(flags.endpoint, context);
   const instance = runInstanceOf(service, { ...flags, endpoint }, port, context);
-  noteLoopback(context, instance);
   const identity = identityPlanOf(flags, instance, port, context);
   const environment = {
     ...context.io.environment,

@@ -43,6 +43,7 @@ export interface CallContext {
 interface AnyCall extends CredentialedCall {
   readonly cancelled: boolean;
   getDeadline(): Date | number;
+  getHost?(): string;
 }
 
 /** The caller; without a credential, only its address is known. Throws UNAUTHENTICATED. */
@@ -54,7 +55,7 @@ function callerOf({ callers }: CallContext, call: AnyCall): Caller {
 export function callerOfStream(context: CallContext, call: AnyCall): Caller {
   const caller = callerOf(context, call);
   const address = (): string | undefined => reachableAddress(caller.origin, context.isLoopbackOnly?.() ?? false);
-  return { address, uses: new StreamUses(), ...caller };
+  return { address, authority: () => call.getHost?.(), uses: new StreamUses(), ...caller };
 }
 
 /**
@@ -65,7 +66,14 @@ export function callerUntilDeadline(context: CallContext, call: AnyCall): Caller
   const deadlineMs = context.clock.monotonicMs() + msLeft(context, call);
   const origin = call.getPeer();
   const address = (): string | undefined => reachableAddress(origin, context.isLoopbackOnly?.() ?? false);
-  const known = { actor: anonymous, origin, deadlineMs: deadlineMs === Infinity ? undefined : deadlineMs, address };
+  const authority = (): string | undefined => call.getHost?.();
+  const known = {
+    actor: anonymous,
+    origin,
+    deadlineMs: deadlineMs === Infinity ? undefined : deadlineMs,
+    address,
+    authority,
+  };
   // Hot path: spreading objects or adding fields later is several times slower.
   return Object.assign(known, context.callers?.of(call));
 }

@@ -8,6 +8,7 @@ import { hasAlias } from './alias-marker.ts';
 import { needFeature } from './caught-up.ts';
 import { checkRelayed } from './issuer/relay-guard.ts';
 import { instancesIn, neededFeature } from './needed-feature.ts';
+import { type AddressRules, checkAddresses } from './registry/address-guard.ts';
 import { printedName, rejectionError } from './rejection.ts';
 import type { Caller } from './types.ts';
 
@@ -46,6 +47,8 @@ export interface CallerCommand extends Pick<Command, 'body' | 'reason' | 'reques
   readonly caller: Caller;
   /** Default: derived from the command, which is not possible for table commands. */
   readonly subject?: CommandSubject;
+  /** Default: the addresses of its instances are not examined. */
+  readonly addresses?: AddressRules | undefined;
 }
 
 /** Attempts per write while permissions are changing. */
@@ -58,13 +61,14 @@ const attemptsMax = 3;
 export async function executeAllowed(
   access: Access,
   replica: Replica,
-  { body, caller, reason, requestId, subject = subjectOf(body, caller, access) }: CallerCommand,
+  { addresses, body, caller, reason, requestId, subject = subjectOf(body, caller, access) }: CallerCommand,
 ): Promise<CommandResult> {
   const { actor, origin } = caller;
   const needed = neededFeature(body, replica.state.featureLevel);
   if (needed !== undefined) await needFeature(replica, needed.field, needed.feature, needed.value);
   const allowedAt = subject && access.check(subject.method, caller, subject.services);
   checkRelayed(replica.state, body);
+  if (addresses !== undefined) checkAddresses(addresses, replica.state, body, caller);
   const guard = allowedAt === undefined ? {} : { allowedAt };
   const result = await executeFor(caller, replica, { actor, origin, reason, requestId, ...guard, body });
   if (subject !== undefined && subject.target !== '' && result.kind !== 'refused') {

@@ -34,6 +34,8 @@ export interface Caller extends Identity {
   readonly deadlineMs?: number | undefined;
   /** The caller's address for other machines, if the member can see it. */
   readonly address?: () => string | undefined;
+  /** The host and port that the caller has dialled. */
+  readonly authority?: () => string | undefined;
   /** Set if the call is traced. */
   readonly span?: CallSpan | undefined;
 }

@@ -167,7 +167,7 @@ function localCalls(options: WebServerOptions, credentials: Credentials): Omit<J
         const caller = loginMethods.has(name)
           ? { actor: anonymous, origin: clientOrigin(request, options) }
           : await countedCaller('http', request);
-        return await member.calls.run(name, message, caller, ending);
+        return await member.calls.run(name, message, { ...caller, authority: () => request.headers.host }, ending);
       } finally {
         // The connection may have further calls.
         socket.off('close', onClose);

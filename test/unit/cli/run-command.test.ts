@@ -190,6 +190,6 @@ describe('the instance of rollcall run', () => {
   it('stops if the members reject its registration', async () => {
     const run = h.run(['--meta', `k=${'x'.repeat(9_000)}`]);
     expect([await run.exitCode, h.child.running]).toEqual([2, false]);
-    expect(run.stderr).toMatch(/^warning: this registers 127\.0\.0\.1 .*\nerror: .*metadata.*\nnext: /);
+    expect(run.stderr).toMatch(/^error: .*metadata.*\nnext: /);
   });
 });

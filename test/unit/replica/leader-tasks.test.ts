@@ -27,7 +27,7 @@ it.each(['lead', 'applied', 'tick', 'a promise'])(
           ...idle,
           ...(where === 'a promise' ? { tick: () => void Promise.try(bug).catch(onError) } : { [where]: bug }),
         },
-        { ...idle, tick: () => void ticks++ },
+        { ...idle, tick: () => (ticks += 1) },
       ],
     });
     await cluster.startAll();
@@ -115,7 +115,7 @@ it('every leader task does its work with names and texts of the largest size', a
     await send('Lock', { name: lock, leaseId, waitMs: 0 });
     const consul = async (line: string, body?: object) => {
       const response = await cluster.call(line, body);
-      expect(response, line.slice(0, 40)).toMatchObject({ status: 200 });
+      expect(response).toMatchObject({ status: 200 });
       return response.text;
     };
     const [Name, Address, CheckID] = [names.service, '10.0.0.1', zone];

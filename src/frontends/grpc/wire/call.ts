@@ -76,6 +76,10 @@ export class WireCall extends EventEmitter implements StreamListener {
     return this.#origin.peer;
   }
 
+  getHost(): string {
+    return this.metadata.get(':authority').join();
+  }
+
   getDeadline(): number {
     return this.#deadlineMs;
   }

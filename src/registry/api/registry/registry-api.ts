@@ -53,6 +53,7 @@ import type {
   WatchSession,
 } from '../types.ts';
 import { dropMissingOfLease } from '../drop-missing.ts';
+import type { AddressRules } from './address-guard.ts';
 import { WatchLimiter } from './watch-limiter.ts';
 import { HubWatchSession, type WatchSessionOptions } from './watch-session.ts';
 
@@ -69,6 +70,8 @@ export interface RegistryApiOptions {
   readonly admission: Admission;
   readonly sessions: SessionOpener;
   readonly access: Access;
+  /** Default: all addresses are accepted. */
+  readonly addresses?: AddressRules | undefined;
   /** Called when a caller requests the renewal of a lease. */
   readonly onRenewal?: (caller: Caller, leaseId: number) => void;
   /** Default 1,000. The hub's limit for one stream must not be lower. */
@@ -89,6 +92,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   readonly #onRenewal: RegistryApiOptions['onRenewal'];
   readonly #sessions: SessionOpener;
   readonly #access: Access;
+  readonly #addresses: AddressRules | undefined;
   readonly #watchLimiter: WatchLimiter;
 
   constructor(options: RegistryApiOptions) {
@@ -99,6 +103,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     this.#onRenewal = options.onRenewal;
     this.#sessions = options.sessions;
     this.#access = options.access;
+    this.#addresses = options.addresses;
     this.#watchLimiter = new WatchLimiter(options.watchesPerConnectionMax ?? watchHubLimits.watchesPerStreamMax);
   }
 
@@ -347,7 +352,13 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return this.#admission.run('write', caller, async () => {
       const leaseId = leaseOf(body);
       if (leaseId !== undefined) await this.#checkOwner(methodOf(body), leaseId, caller);
-      const result = await writeAllowed(this.#access, this.#replica, { body, caller, reason, requestId });
+      const result = await writeAllowed(this.#access, this.#replica, {
+        body,
+        caller,
+        reason,
+        requestId,
+        addresses: this.#addresses,
+      });
       if (!isOfKind(result, kind)) throw new InvariantError(`${body.kind} answered with ${result.kind}`);
       return result;
     });

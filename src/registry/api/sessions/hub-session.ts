@@ -17,11 +17,13 @@ import { withStoredDefaults } from './stored-defaults.ts';
 import { resultsOf, toOperations } from './session-operations.ts';
 import type { RenewalStatus, SessionRenewals } from './session-renewals.ts';
 import type { SessionSlots } from './session-slots.ts';
+import type { AddressRules } from '../registry/address-guard.ts';
 import type { Caller, Header, SessionCall, SessionMessage, SessionOpenRequest, SessionSink } from '../types.ts';
 
 export interface HubSessionOptions {
   readonly replica: Replica;
   readonly access: Access;
+  readonly addresses?: AddressRules | undefined;
   readonly clock: Clock;
   readonly renewals: SessionRenewals;
   readonly slots: SessionSlots;
@@ -355,10 +357,10 @@ export class HubSession implements SessionCall {
   }
 
   async #executeOnce(body: CommandBody, requestId: string): Promise<CommandResult | RollcallError> {
-    const { access, caller, replica } = this.#options;
+    const { access, addresses, caller, replica } = this.#options;
     const reason = body.kind === 'close-session' ? 'the session was closed' : '';
     try {
-      const result = await executeAllowed(access, replica, { body, caller, reason, requestId });
+      const result = await executeAllowed(access, replica, { body, caller, reason, requestId, addresses });
       if (result.kind !== 'refused') return result;
       // The session is already closed by an earlier attempt, or has just expired.
       if (body.kind === 'close-session' && result.reason === 'UNKNOWN_SESSION') {

@@ -7,6 +7,7 @@ import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionChange } from '../../../core/state-machine/types.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { retireLimits } from '../../../domain/limits/retire-limits.ts';
+import type { AddressRules } from '../registry/address-guard.ts';
 import { HubSession } from './hub-session.ts';
 import type { LeaseHolder } from '../map/map-types.ts';
 import { SessionRenewals } from './session-renewals.ts';
@@ -18,6 +19,7 @@ const openIdBytes = 16;
 export interface SessionHubOptions {
   readonly replica: Replica;
   readonly access: Access;
+  readonly addresses?: AddressRules | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** A broken invariant in background work: the owner ends the process. */
@@ -68,6 +70,7 @@ export class SessionHub {
     const session: HubSession = new HubSession({
       replica: this.#options.replica,
       access: this.#options.access,
+      addresses: this.#options.addresses,
       clock: this.#options.clock,
       renewals: this.#renewals,
       slots: this.#slots,
