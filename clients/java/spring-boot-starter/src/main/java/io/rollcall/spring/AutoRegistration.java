@@ -45,7 +45,7 @@ final class AutoRegistration
 
   @Override
   public void start() {
-    if (isEnabled() && hasOwnPort()) {
+    if (isEnabled() && hasPort()) {
       servers.metadata().forEach(registration.getMetadata()::putIfAbsent);
       applyReadiness();
       context.publishEvent(new InstancePreRegisteredEvent(this, registration));
@@ -79,34 +79,24 @@ final class AutoRegistration
   }
 
   private boolean isEnabled() {
-    return properties.register()
+    return isRequested()
         && environment.getProperty("ROLLCALL_RUN", "").isEmpty()
         && environment.getProperty(
             "spring.cloud.service-registry.auto-registration.enabled", Boolean.class, true);
   }
 
-  private boolean hasOwnPort() {
-    int port = registration.getPort();
-    boolean inTest = environment.containsProperty(IN_TEST);
-    if (port == 0) {
-      if (!inTest && context instanceof WebApplicationContext) {
-        Log.warn("not registered, as the port is unknown; set rollcall.instance.port");
-      }
-      return false;
+  /** A test would get the calls of the real service, or take over the id of its instance. */
+  private boolean isRequested() {
+    return environment.containsProperty("rollcall.register")
+        ? properties.register()
+        : !environment.containsProperty(IN_TEST);
+  }
+
+  private boolean hasPort() {
+    boolean hasPort = registration.getPort() != 0;
+    if (!hasPort && context instanceof WebApplicationContext) {
+      Log.warn("not registered, as the port is unknown; set rollcall.instance.port");
     }
-    // The test would take over the id of a running service, and then deregister it.
-    boolean mayShareId =
-        port != servers.port() || !environment.getProperty("rollcall.id", "").isEmpty();
-    boolean implicit = inTest && !environment.containsProperty("rollcall.register");
-    if (implicit && mayShareId) {
-      Log.warn(
-          "not registered, as a running service may have the id or port of this test"
-              + "; set rollcall.register=true to register anyway");
-      return false;
-    }
-    if (implicit) {
-      Log.warn("this test registers, and can get real calls; set rollcall.register=false");
-    }
-    return true;
+    return hasPort;
   }
 }

@@ -12,9 +12,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import ch.qos.logback.classic.Logger;
-import ch.qos.logback.classic.spi.ILoggingEvent;
-import ch.qos.logback.core.read.ListAppender;
 import com.google.rpc.Code;
 import com.google.rpc.Status;
 import io.rollcall.Query;
@@ -32,7 +29,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
-import org.slf4j.LoggerFactory;
 import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.availability.AvailabilityChangeEvent;
 import org.springframework.boot.availability.ReadinessState;
@@ -41,27 +37,10 @@ import org.springframework.context.support.GenericApplicationContext;
 
 class RegistrationTest extends StarterFixture {
   @Test
-  void warnsThatATestCanGetRealCalls() {
-    var log = (Logger) LoggerFactory.getLogger("io.rollcall");
-    var lines = new ListAppender<ILoggingEvent>();
-    lines.list = new CopyOnWriteArrayList<>();
-    lines.start();
-    context =
-        scripted(
-                "local.server.port=8080",
-                "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true")
-            .initializers(beans -> log.addAppender(lines))
-            .run();
-    log.detachAppender(lines);
-    assertTrue(lines.list.toString().contains("rollcall.register=false"));
-  }
-
-  @Test
-  void leavesAFixedIdAloneInATest() {
+  void registersNothingInATest() {
     context =
         withScriptedClient(
             "local.server.port=8080",
-            "rollcall.id=front-1",
             "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true");
     assertTrue(context.getBean(RollcallRegistration.class).active().isEmpty());
   }
@@ -144,15 +123,6 @@ class RegistrationTest extends StarterFixture {
     var instances = background(() -> context.getBean(DiscoveryClient.class).getInstances("WEB"));
     member.resolve(target(81).putMetadata("a", "b"));
     assertEquals(Map.of("a", "b", "version", "v1"), result(instances).get(0).getMetadata());
-  }
-
-  @Test
-  void leavesThePortOfARunningServiceAloneInATest() {
-    context =
-        withScriptedClient(
-            "rollcall.instance.port=8080",
-            "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true");
-    assertTrue(context.getBean(RollcallRegistration.class).active().isEmpty());
   }
 
   @Test
