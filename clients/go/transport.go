@@ -107,7 +107,8 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		if outcome.IsSuccess() && hasBody(response) {
 			response.Body = &watchedBody{
 				source: response.Body, request: request, attempt: a, latency: latency, span: span,
-				reason: reason, endless: isEventStream(response), start: time.Now(),
+				reason: reason, endless: isEventStream(response),
+				open: figures.OpenBody{Version: a.target.Endpoint.Version, ID: a.target.Endpoint.Id, Start: time.Now()},
 			}
 		} else {
 			span.End(outcome)

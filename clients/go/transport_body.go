@@ -22,10 +22,11 @@ type watchedBody struct {
 	reason  figures.Reason
 	endless bool
 	latency time.Duration
-	start   time.Time
+	open    figures.OpenBody
 	span    routing.Span
+	begun   atomic.Bool
 	ended   atomic.Bool
-	// Since start. Another goroutine may close the body during a read.
+	// Since the headers. Another goroutine may close the body during a read.
 	lastPart, longestPause atomic.Int64
 }
 
@@ -42,6 +43,10 @@ func isEventStream(response *http.Response) bool {
 }
 
 func (b *watchedBody) Read(p []byte) (int, error) {
+	// Nobody waits for a body that is left unread.
+	if b.reason == figures.OK && !b.begun.Swap(true) {
+		b.attempt.service.Meter.Opened(&b.open)
+	}
 	n, err := b.source.Read(p)
 	b.received()
 	if err != nil {
@@ -52,7 +57,7 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 
 // received returns the longest pause so far.
 func (b *watchedBody) received() time.Duration {
-	now := int64(time.Since(b.start))
+	now := int64(time.Since(b.open.Start))
 	longest := max(b.longestPause.Load(), now-b.lastPart.Swap(now))
 	b.longestPause.Store(longest)
 	return time.Duration(longest)
@@ -67,6 +72,7 @@ func (b *watchedBody) end(err error) {
 	if b.ended.Swap(true) {
 		return
 	}
+	b.attempt.service.Meter.Closed(&b.open)
 	outcome, endpoint := routing.Succeeded, b.attempt.target.Endpoint
 	switch {
 	case err != io.EOF && !hasGivenUp(b.request, err):

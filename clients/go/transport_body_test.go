@@ -97,6 +97,34 @@ func TestUnreadBodyIsReportedBeforeItBreaks(t *testing.T) {
 	})
 }
 
+func TestABodyIsOpenWhileItIsRead(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		web := httpClient(n, c, respondingWith("200 OK"+halfABody, false), Answer("one", 1, "a"), "http https")
+		web.Timeout = 0
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		request, _ := http.NewRequestWithContext(ctx, "GET", "http://web/", nil)
+		Check(t, errorOf(web.Do(request))) // Its body is left unread.
+		stalled, err := web.Do(request)
+		Check(t, err)
+		go func() { _, _ = io.ReadAll(stalled.Body) }()
+		openBodies := func(reports int) (count uint32) {
+			for range reports {
+				call := n.Accept(pb.MethodReportCalls)
+				for _, each := range Receive[pb.ReportCallsRequest](call).Digests[0].OpenBodies.GetCounts() {
+					count += each
+				}
+				call.Respond(&pb.ReportCallsResponse{})
+			}
+			return count
+		}
+		// After 1, 6, 11, 16 and 21 s. The last two are in one doubling.
+		Equal(t, openBodies(5), 4)
+		cancel()
+		Equal(t, openBodies(3), 0)
+	})
+}
+
 func TestAbandonedBody(t *testing.T) {
 	for _, test := range []struct{ status, caller, reason string }{
 		{"200 OK", "waits", "abandoned"},

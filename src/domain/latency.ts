@@ -23,8 +23,11 @@ export const noTally: CallTally = { calls: 0, errors: 0, latency: noLatency };
 /** Callers report only pauses in a response body from this length on. */
 export const pauseUsMin = 50_000;
 
+/** Callers report open response bodies from this bucket on, once in each doubling of their age. */
+export const firstOpenBucket = 52;
+export const bucketsPerDoubling = 4;
+
 const baseUs = 100;
-const bucketsPerDoubling = 4;
 
 export function bucketOf(durationUs: number): number {
   if (!(durationUs > baseUs)) return 0;

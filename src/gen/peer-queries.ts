@@ -287,6 +287,7 @@ export interface PeerFigures {
   readonly latency: PeerLatency | undefined;
   readonly reasons: CallReasons | undefined;
   readonly pauses: PeerLatency | undefined;
+  readonly openBodies: PeerLatency | undefined;
 }
 
 export function writePeerFigures(writer: WireWriter, message: PeerFigures): void {
@@ -297,6 +298,7 @@ export function writePeerFigures(writer: WireWriter, message: PeerFigures): void
   if (message.latency !== undefined) { writePeerLatency(writer.beginMessage(5), message.latency); writer.endMessage(); }
   if (message.reasons !== undefined) { writeCallReasons(writer.beginMessage(6), message.reasons); writer.endMessage(); }
   if (message.pauses !== undefined) { writePeerLatency(writer.beginMessage(7), message.pauses); writer.endMessage(); }
+  if (message.openBodies !== undefined) { writePeerLatency(writer.beginMessage(8), message.openBodies); writer.endMessage(); }
 }
 
 export function readPeerFigures(reader: WireReader, max: Readonly<Record<'counts', number>>): PeerFigures {
@@ -307,6 +309,7 @@ export function readPeerFigures(reader: WireReader, max: Readonly<Record<'counts
   let $latency: PeerFigures['latency'];
   let $reasons: PeerFigures['reasons'];
   let $pauses: PeerFigures['pauses'];
+  let $openBodies: PeerFigures['openBodies'];
   while (reader.next()) {
     switch (reader.field) {
       case 1: $calls = reader.uint(); break;
@@ -316,10 +319,11 @@ export function readPeerFigures(reader: WireReader, max: Readonly<Record<'counts
       case 5: $latency = readPeerLatency(reader.message(), max); break;
       case 6: $reasons = readCallReasons(reader.message()); break;
       case 7: $pauses = readPeerLatency(reader.message(), max); break;
+      case 8: $openBodies = readPeerLatency(reader.message(), max); break;
       default: reader.skip();
     }
   }
-  return { calls: $calls, errors: $errors, clientErrors: $clientErrors, warmingCalls: $warmingCalls, latency: $latency, reasons: $reasons, pauses: $pauses };
+  return { calls: $calls, errors: $errors, clientErrors: $clientErrors, warmingCalls: $warmingCalls, latency: $latency, reasons: $reasons, pauses: $pauses, openBodies: $openBodies };
 }
 
 export interface PeerLatency {

@@ -732,7 +732,7 @@ export function requestTables(max: CountsMax) {
   } as const;
   const CallDigest = {
     name: 'CallDigest',
-    blank: () => ({ namespace: '', service: '', calls: 0, errors: 0, total_us: 0, slowest_us: 0, version: '', latency: undefined, client_errors: 0, by_key: false, reasons: undefined, pauses: undefined }),
+    blank: () => ({ namespace: '', service: '', calls: 0, errors: 0, total_us: 0, slowest_us: 0, version: '', latency: undefined, client_errors: 0, by_key: false, reasons: undefined, pauses: undefined, open_bodies: undefined }),
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
@@ -746,6 +746,7 @@ export function requestTables(max: CountsMax) {
       by_key: { number: 10, type: 'bool' },
       reasons: { number: 11, type: 'message', table: CallReasons },
       pauses: { number: 12, type: 'message', table: LatencyBuckets },
+      open_bodies: { number: 13, type: 'message', table: LatencyBuckets },
     },
   } as const;
   const InstanceDigest = {

@@ -24479,6 +24479,9 @@ export namespace rollcall {
             /** CallDigest pauses. */
             pauses?: (rollcall.v1.LatencyBuckets.$Properties|null);
 
+            /** CallDigest openBodies. */
+            openBodies?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
             /**
              * Creates a new CallDigest instance using the specified properties.
              * @param [properties] Properties to set
@@ -24546,6 +24549,9 @@ export namespace rollcall {
 
                 /** CallDigest pauses */
                 pauses?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
+                /** CallDigest openBodies */
+                openBodies?: (rollcall.v1.LatencyBuckets.$Properties|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -35164,6 +35164,7 @@ export const rollcall = $root.rollcall = (() => {
             CallDigest.prototype.byKey = false;
             CallDigest.prototype.reasons = null;
             CallDigest.prototype.pauses = null;
+            CallDigest.prototype.openBodies = null;
 
             CallDigest.create = function(properties) {
                 return new CallDigest(properties);
@@ -35200,6 +35201,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.CallReasons.encode(message.reasons, writer.uint32(90).fork(), _depth + 1).ldelim();
                 if (message.pauses != null && $Object.hasOwnProperty.call(message, "pauses"))
                     $root.rollcall.v1.LatencyBuckets.encode(message.pauses, writer.uint32(98).fork(), _depth + 1).ldelim();
+                if (message.openBodies != null && $Object.hasOwnProperty.call(message, "openBodies"))
+                    $root.rollcall.v1.LatencyBuckets.encode(message.openBodies, writer.uint32(106).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -35330,6 +35333,12 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.pauses = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.pauses);
+                            continue;
+                        }
+                    case 13: {
+                            if (wireType !== 2)
+                                break;
+                            message.openBodies = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.openBodies);
                             continue;
                         }
                     }

@@ -197,6 +197,43 @@ def test_only_the_longest_pause_counts(client: Client, cluster: Cluster, monkeyp
     assert [group.total().pauses for group in feed.take_counts().values()] == [{bucket_of(3_000_000): 1}]
 
 
+@pytest.mark.parametrize("library", [httpx, requests, aiohttp])
+def test_a_body_counts_as_open_once_in_each_doubling(
+    client: Client, cluster: Cluster, backend: Backend, monkeypatch: pytest.MonkeyPatch, library: Any
+) -> None:
+    def open_after(*ages: float) -> list[int]:
+        (feed,) = client._core.engine().follower.feeds.values()
+        counts = []
+        for age in ages:
+            with monkeypatch.context() as patch:
+                patch.setattr("rollcall_client._feed.monotonic", lambda age=age: start + age)
+                counts.append(sum(group.total().open_bodies.total() for group in feed.take_counts().values()))
+        return counts
+
+    async def with_aiohttp() -> list[int]:
+        async with aiohttp.ClientSession(middlewares=[client.middleware()]) as http, http.get(url):
+            return open_after(*ages)
+
+    url, ages, start = "http://web/body/endless", (0.5, 7, 12, 14), monotonic()
+    serve(cluster, backend.server_port)
+    monkeypatch.setattr("rollcall_client._http.monotonic", lambda: start)
+    if library is aiohttp:
+        counts = asyncio.run(with_aiohttp())
+    elif library is httpx:
+        with httpx.Client(transport=client.transport()) as http, http.stream("GET", url) as response:
+            parts = response.iter_raw()
+            next(parts)
+            counts = open_after(*ages)
+    else:
+        with requests.Session() as session:
+            session.mount("http://", client.adapter())
+            with session.get(url, stream=True) as streamed:
+                streamed.raw.read(1)
+                counts = open_after(*ages)
+    assert counts == [0, 1, 0, 1]
+    assert open_after(30) == [0]
+
+
 def test_requests_shows_the_parts_of_a_body(
     client: Client, cluster: Cluster, backend: Backend, monkeypatch: pytest.MonkeyPatch
 ) -> None:

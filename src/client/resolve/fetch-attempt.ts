@@ -148,7 +148,10 @@ export function report(server: PickedEndpoint, call: FetchCall, attempt: Attempt
   server.received?.();
   // This neither locks nor reads the stream.
   const stream = body as unknown as Readable;
+  // A body that the program does not read stays open, even a complete one.
+  const close = response !== undefined && response.status < 400 ? server.bodyOpened?.(() => body.locked) : undefined;
   finished(stream, (error) => {
+    close?.();
     if (!error) return server.bodyEnded?.();
     const { code } = causeOf(error);
     if (signal?.aborted === true || code === 'UND_ERR_BODY_TIMEOUT') {

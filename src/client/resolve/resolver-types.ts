@@ -105,6 +105,12 @@ export interface PickedEndpoint extends ResolvedEndpoint {
    */
   readonly bodyAbandoned?: () => void;
   /**
+   * Reports the body of a response below 400 as open, while `isAwaited` and until the returned function is called.
+   * Before `done`, the call counts as a success with the first such report.
+   * @internal
+   */
+  readonly bodyOpened?: (isAwaited?: () => boolean) => (() => void) | undefined;
+  /**
    * The headers or a part of the body have arrived.
    * @internal
    */

@@ -39,6 +39,15 @@ export interface ResolverParts extends FeedParts {
   readonly identity?: IdentityFiles | undefined;
 }
 
+/** What is known about a picked call. */
+interface CallState {
+  readonly startMs: number;
+  isCounted: boolean;
+  isError: boolean;
+  isSuccess: boolean;
+  latencyMs: number | undefined;
+}
+
 const rollRange = 2 ** 32;
 /** Instances that one span names as avoided. */
 const avoidedMax = 10;
@@ -165,27 +174,9 @@ export class ServiceResolver {
     this.started(id);
     const measured = this.timed(id);
     let isOpen = true;
-    let isError = false;
-    let isSuccess = false;
-    let latencyMs: number | undefined;
-    const responded = (): void => void (latencyMs = clock.monotonicMs() - startMs);
-    const bodyFailed = (): void => {
-      if (!isOpen && !isError) {
-        this.#meter?.revoke(latencyMs ?? 0, picked.version, id);
-        this.#meter?.note('serverError', picked.version, id);
-      }
-      isError = true;
-    };
-    const bodyAbandoned = (): void => {
-      if (isSuccess) this.#meter?.abandon(latencyMs ?? 0, picked.version, id);
-    };
-    const pause = new LongestPause();
-    const received = (): void => void pause.after(clock.monotonicMs());
-    const bodyEnded = (): void => {
-      if (isSuccess) this.#meter?.paused(pause.after(clock.monotonicMs()), picked.version, id);
-    };
+    const call: CallState = { startMs, isCounted: false, isError: false, isSuccess: false, latencyMs: undefined };
     const retried = (): void => {
-      if (isError) this.retried(picked);
+      if (call.isError) this.retried(picked);
     };
     const done = (given: Outcome = {}): void => {
       if (!isOpen) return;
@@ -195,30 +186,62 @@ export class ServiceResolver {
       this.ended(id, outcome, endMs);
       let { reason } = outcome;
       measured(reason !== undefined);
-      if (isError) reason = 'serverError';
+      if (call.isError) reason = 'serverError';
       else if (reason === 'abandoned' && given.reason === undefined && this.#hangs(id, endMs - startMs))
         reason = 'timeout';
-      isError = isErrorReason(reason);
-      isSuccess = reason === undefined;
-      latencyMs ??= endMs - startMs;
-      this.counted(endMs - startMs, reason, picked, latencyMs);
+      call.isError = isErrorReason(reason);
+      call.isSuccess = reason === undefined;
+      call.latencyMs ??= endMs - startMs;
+      this.#countOnce(picked, call, endMs, reason);
       // An error response proves that the connection works.
       if (outcome.failed && !outcome.erred) this.unreachable(id);
     };
     const cut = cluster === undefined || this.#options.cluster ? undefined : this.#clusters.signalOf(cluster);
-    const endpoint = {
-      done,
-      measured,
-      responded,
-      bodyFailed,
-      bodyAbandoned,
-      received,
-      bodyEnded,
-      retried,
-      ...picked,
-      ...tls?.pickFields,
-    };
+    const endpoint = Object.assign(
+      this.#responseReports(picked, call),
+      { done, measured, retried },
+      picked,
+      tls?.pickFields,
+    );
     return cut === undefined ? endpoint : { cut, ...endpoint };
+  }
+
+  /** The methods of a picked endpoint that follow its response. */
+  #responseReports(picked: ResolvedEndpoint, call: CallState) {
+    const { clock } = this.#parts;
+    const { cluster, id, version } = picked;
+    const pause = new LongestPause();
+    return {
+      responded: (): void => void (call.latencyMs = clock.monotonicMs() - call.startMs),
+      received: (): void => void pause.after(clock.monotonicMs()),
+      bodyOpened: (isAwaited = (): boolean => true): (() => void) | undefined => {
+        const confirm = (): boolean => {
+          // Members compare open bodies with calls, so a call must not wait for the end of its body.
+          if (!call.isError) this.#countOnce(picked, call, clock.monotonicMs(), undefined);
+          return isAwaited();
+        };
+        if (cluster !== undefined) return undefined;
+        return this.#meter?.openBodies.add({ version, startMs: clock.monotonicMs(), confirm });
+      },
+      bodyFailed: (): void => {
+        if (call.isCounted && !call.isError) {
+          this.#meter?.revoke(call.latencyMs ?? 0, version, id);
+          this.#meter?.note('serverError', version, id);
+        }
+        call.isError = true;
+      },
+      bodyAbandoned: (): void => {
+        if (call.isSuccess) this.#meter?.abandon(call.latencyMs ?? 0, version, id);
+      },
+      bodyEnded: (): void => {
+        if (call.isSuccess) this.#meter?.paused(pause.after(clock.monotonicMs()), version, id);
+      },
+    };
+  }
+
+  #countOnce(picked: ResolvedEndpoint, call: CallState, endMs: number, reason: CallReason | undefined): void {
+    if (!call.isCounted) this.counted(endMs - call.startMs, reason, picked, call.latencyMs);
+    call.isCounted = true;
   }
 
   /**

@@ -1,3 +1,4 @@
+import type { Latency } from '../../domain/latency.ts';
 import type { RequestOf } from '../calls/answers.ts';
 import { clientLimits } from '../limits.ts';
 import { CallCounter, type MeteredCalls } from './call-meter.ts';
@@ -38,7 +39,8 @@ export function detailedDigests(services: readonly MeteredService[]): Digests {
   return {
     digests: totals.map(({ name, total }) => ({
       ...detailsOf(total),
-      ...pausesOf(total),
+      pauses: bucketsOf(total.pauses),
+      openBodies: bucketsOf(total.openBodies),
       ...name,
       ...countsOf(total),
     })),
@@ -83,10 +85,10 @@ function countsOf({ calls, clientErrors, errors, slowestUs, totalUs }: CallCount
   return { calls, errors, clientErrors, totalUs, slowestUs };
 }
 
-function pausesOf({ pauses: { counts, first } }: CallCounter) {
-  return { pauses: counts.length === 0 ? null : { first, counts: [...counts] } };
+function bucketsOf({ counts, first }: Latency) {
+  return counts.length === 0 ? null : { first, counts: [...counts] };
 }
 
-function detailsOf({ latency: { counts, first }, reasons }: CallCounter) {
-  return { latency: counts.length === 0 ? null : { first, counts: [...counts] }, ...(reasons && { reasons }) };
+function detailsOf({ latency, reasons }: CallCounter) {
+  return { latency: bucketsOf(latency), ...(reasons && { reasons }) };
 }

@@ -1,5 +1,6 @@
 import { type CallReason, type CallReasons, addReasons, noReasons } from '../../domain/call-reasons.ts';
 import { bucketOf, type Latency, latencyOf, pauseUsMin } from '../../domain/latency.ts';
+import { OpenBodies } from './open-bodies.ts';
 
 /** Versions of one service in a report. Calls to further ones count without a version. */
 const versionsMax = 16;
@@ -14,6 +15,7 @@ export class CallCounter {
   reasons: Record<keyof CallReasons, number> | undefined;
   readonly #buckets = new Map<number, number>();
   #pauses: Map<number, number> | undefined;
+  #openBodies: Map<number, number> | undefined;
 
   get latency(): Latency {
     return latencyOf((bucket) => this.#buckets.get(bucket) ?? 0);
@@ -21,6 +23,10 @@ export class CallCounter {
 
   get pauses(): Latency {
     return latencyOf((bucket) => this.#pauses?.get(bucket) ?? 0);
+  }
+
+  get openBodies(): Latency {
+    return latencyOf((bucket) => this.#openBodies?.get(bucket) ?? 0);
   }
 
   get meanUs(): number {
@@ -60,6 +66,10 @@ export class CallCounter {
     (this.#pauses ??= new Map()).set(bucket, (this.#pauses.get(bucket) ?? 0) + count);
   }
 
+  addOpenBodies(bucket: number, count: number): void {
+    (this.#openBodies ??= new Map()).set(bucket, (this.#openBodies.get(bucket) ?? 0) + count);
+  }
+
   /** The successes and client errors. */
   get #unspoiled(): number {
     return this.calls - this.errors - (this.reasons?.abandoned ?? 0);
@@ -78,6 +88,7 @@ export class CallCounter {
     this.slowestUs = Math.max(this.slowestUs, other.slowestUs);
     for (const [bucket, count] of other.#buckets) this.#addTo(bucket, count);
     for (const [bucket, count] of other.#pauses ?? []) this.addPauses(bucket, count);
+    for (const [bucket, count] of other.#openBodies ?? []) this.addOpenBodies(bucket, count);
   }
 
   #addTo(bucket: number, count: number): void {
@@ -96,10 +107,12 @@ export type MeteredCalls = ReadonlyMap<string, ReadonlyMap<string, CallCounter>>
  * @internal
  */
 export class CallMeter {
-  /** One of its resolvers uses consistent hashing. */
+  /** A call has had a key. */
   byKey = false;
   /** Open resolvers. */
   users = 0;
+  /** Only those of successes in this cluster. */
+  readonly openBodies: OpenBodies = new OpenBodies();
   #versions = new Map<string, Map<string, CallCounter>>();
 
   get hasCalls(): boolean {
@@ -147,6 +160,11 @@ export class CallMeter {
   paused(durationMs: number, version: string, id: string): void {
     const us = durationMs * 1_000;
     if (us >= pauseUsMin && !id.includes('/')) this.#counterOf(version, '').addPauses(bucketOf(us), 1);
+  }
+
+  /** Call it before `take`. */
+  countOpenBodies(nowMs: number): void {
+    for (const { bucket, version } of this.openBodies.due(nowMs)) this.#counterOf(version, '').addOpenBodies(bucket, 1);
   }
 
   #counterOf(version: string, id: string): CallCounter {

@@ -117,6 +117,7 @@ export class CallReporter {
     const taken = [...this.#meters].map(([key, meter]) => {
       const [namespace = '', service = ''] = key.split('/');
       if (meter.users === 0) this.#meters.delete(key);
+      meter.countOpenBodies(nowMs);
       return { name: { namespace, service }, versions: meter.take(), byKey: meter.byKey };
     });
     const report = { namespace: this.#name?.namespace ?? '', service: this.#name?.service ?? '', intervalMs };

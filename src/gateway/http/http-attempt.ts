@@ -43,6 +43,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #status = 0;
   #hasBody = false;
   #isEventStream = false;
+  #closeBody: (() => void) | undefined;
   #awaitsCaller = false;
   /** The response to the caller has closed, so later errors are not the instance's fault. */
   #isClosed = false;
@@ -111,6 +112,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#failed = failed;
     this.#isEventStream = isEventStream(headers['content-type']);
     server.responded?.();
+    if (status < 400) this.#closeBody = server.bodyOpened?.();
     server.received?.();
     // Most bodies arrive with their headers, so save a write. But flush for a stream that starts idle.
     setImmediate(() => {
@@ -213,6 +215,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   #end(failed: boolean, reason: AttemptReason = reasonOfHttpStatus(this.#status), abandoned = false): void {
     this.#isOver = true;
+    this.#closeBody?.();
     this.#late?.cancel();
     this.#options.call.response.off('close', this.#closed);
     this.#options.server.cut?.removeEventListener('abort', this.#cut);

@@ -48,7 +48,7 @@ export function rounded(figures: Figures): Figures {
 }
 
 export function toPeer(figures: Figures): PeerFigures {
-  return { warmingCalls: 0, pauses: undefined, reasons: undefined, ...rounded(figures) };
+  return { warmingCalls: 0, pauses: undefined, openBodies: undefined, reasons: undefined, ...rounded(figures) };
 }
 
 function combined(a: Figures, b: Figures, combine: (a: number, b: number) => number): Figures {

@@ -16,6 +16,8 @@ export interface CallDigest extends Omit<Figures, 'latency'> {
   readonly instances?: readonly InstanceTally[];
   /** The longest one of each response body. They may belong to calls of earlier reports. */
   readonly pauses?: Latency;
+  /** The ages of the response bodies that are still open; see traffic.proto. */
+  readonly openBodies?: Latency;
 }
 
 export interface InstanceTally extends Figures {

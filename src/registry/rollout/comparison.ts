@@ -27,6 +27,7 @@ export interface Side extends Figures {
   readonly warmingCalls: number;
   /** As in `CallDigest`. */
   readonly pauses: Latency;
+  readonly openBodies: Latency;
 }
 
 export interface Interval {
@@ -38,7 +39,7 @@ export interface Interval {
 export const symptoms = ['errors', 'abandoned', 'slow', 'verySlow', 'mostlySlow', 'denied', 'rejected'] as const;
 export type Symptom = (typeof symptoms)[number];
 
-export const noSide: Side = { warmingCalls: 0, pauses: noLatency, ...noFigures };
+export const noSide: Side = { warmingCalls: 0, pauses: noLatency, openBodies: noLatency, ...noFigures };
 
 /** A call is slow above twice the others' 90th percentile, and at least 20 ms above it; very slow at ten times that. */
 const slow = { percent: 90, factor: 2, marginUs: 20_000, very: 10, callsMin: 20, callsMax: 2_000 } as const;
@@ -248,6 +249,7 @@ export function addSides(a: Side, b: Side): Side {
   return {
     warmingCalls: a.warmingCalls + b.warmingCalls,
     pauses: mergeLatency(a.pauses, b.pauses),
+    openBodies: mergeLatency(a.openBodies, b.openBodies),
     ...addFigures(a, b),
   };
 }

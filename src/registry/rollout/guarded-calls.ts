@@ -109,6 +109,7 @@ export class GuardedCalls {
     const sideIn = (side: wire.PeerFigures | undefined): Side => ({
       warmingCalls: side?.warmingCalls ?? 0,
       pauses: side?.pauses ?? noLatency,
+      openBodies: side?.openBodies ?? noLatency,
       ...fromPeer(side),
     });
     return taken.map((each) => ({
@@ -127,12 +128,12 @@ export function isNewer({ baseline, version: canary }: Guard, version: string): 
 }
 
 function wireSide(side: Side): wire.PeerFigures {
-  const { pauses, warmingCalls } = side;
-  return { ...toPeer(side), pauses, warmingCalls };
+  const { openBodies, pauses, warmingCalls } = side;
+  return { ...toPeer(side), pauses, openBodies, warmingCalls };
 }
 
-function sizeOf({ calls, pauses }: Side): number {
-  return calls + timedCalls(pauses);
+function sizeOf({ calls, openBodies, pauses }: Side): number {
+  return calls + timedCalls(pauses) + timedCalls(openBodies);
 }
 
 export function addCalls(known: ServiceCalls | undefined, more: ServiceCalls): ServiceCalls {
@@ -178,12 +179,12 @@ function instancesOf({ instances = [] }: CallDigest, isWarming: InstanceTest): w
 
 /** Leaves out the calls to other clusters, and those that found no instance. */
 function sideOf(digest: CallDigest, isWarming: InstanceTest): Side {
-  const { instances = [], pauses = noLatency, version } = digest;
+  const { instances = [], openBodies = noLatency, pauses = noLatency, version } = digest;
   const warming = sumOf(instances.filter(isWarming));
   // Without a version, only an id shows that a call has reached an instance.
   const local =
     version === ''
       ? sumOf(instances.filter((each) => !isRemote(each)))
       : without(fromPeer(digest), sumOf(instances.filter(isRemote)));
-  return { ...local, pauses, warmingCalls: warming.calls, latency: without(local, warming).latency };
+  return { ...local, pauses, openBodies, warmingCalls: warming.calls, latency: without(local, warming).latency };
 }

@@ -1,6 +1,8 @@
 // A call succeeds with its response headers, so a body that stalls or crawls does not show in its other figures.
 import {
   bucketOf,
+  bucketsPerDoubling as doubling,
+  firstOpenBucket,
   type Latency,
   latencyBuckets,
   mergeLatency,
@@ -12,21 +14,19 @@ import { measures } from '../call-stats/figures.ts';
 import { isWorse, type Sample } from '../call-stats/outlier-test.ts';
 import type { Side } from './comparison.ts';
 
-interface Bodies extends Pick<Side, 'latency' | 'pauses'> {
+interface Bodies extends Pick<Side, 'latency' | 'openBodies' | 'pauses'> {
   /** No other call has a body that counts. */
   readonly successes: number;
 }
 
-const noBodies: Bodies = { latency: noLatency, pauses: noLatency, successes: 0 };
-/** The number of buckets in which a duration doubles. */
-const doubling = 4;
+const noBodies: Bodies = { latency: noLatency, openBodies: noLatency, pauses: noLatency, successes: 0 };
 /** Callers report all pauses from this bucket on. */
 const firstBucket = bucketOf(pauseUsMin) + 1;
 /** Older intervals fade only above `callsMin` calls to the canary, so that a quiet service keeps its evidence. */
 const fading = { factor: 0.9, callsMin: 200 } as const;
 const sensitivity = { excessMin: 0.05, rateMin: 0.01, isKnown: false } as const;
 
-/** Compares the pauses in the response bodies of a canary with those of the other versions. */
+/** Compares the response bodies of a canary with those of the other versions: their pauses, and the open ones. */
 export class Stalls {
   #canary = noBodies;
   #others = noBodies;
@@ -39,28 +39,53 @@ export class Stalls {
 
   /** Whether at least 5 % of the canary's response bodies are streamed. */
   get isStreaming(): boolean {
-    return rateFrom(firstBucket, this.#canary) >= sensitivity.excessMin;
+    const open = countFrom(0, this.#canary.openBodies) / (this.#canary.successes || 1);
+    return Math.max(open, rateFrom(firstBucket, this.#canary)) >= sensitivity.excessMin;
   }
 
-  /** Undefined unless far more of its bodies pause twice as long. */
+  /** Undefined unless far more of its bodies pause, or stay open, twice as long. */
   describe(): string | undefined {
+    return this.#describePauses() ?? this.#describeOpenBodies();
+  }
+
+  /** Compares bodies of about the same age, so the older streams of the other versions hide nothing. */
+  #describeOpenBodies(): string | undefined {
+    const [canary, others] = [this.#canary, this.#others];
+    for (let bucket = latencyBuckets - 2 * doubling; bucket >= firstOpenBucket; bucket -= doubling) {
+      const own = openRate(bucket + doubling, canary);
+      const usual = Math.max(openRate(bucket, others), openRate(bucket + doubling, others));
+      if (!this.#isWorse(own, usual + this.#buffered(bucket))) continue;
+      return `at least ${percentText(own)} of its response bodies were still open after ${secondsText(bucket + doubling)}, far more than in the other versions`;
+    }
+    return undefined;
+  }
+
+  #describePauses(): string | undefined {
     const [canary, others] = [this.#canary, this.#others];
     for (let bucket = latencyBuckets - 1 - doubling; bucket >= firstBucket; bucket--) {
       const own = rateFrom(bucket + doubling, canary);
-      // A version that begins to stream waits after its headers, where the others wait before theirs.
-      const buffered = Math.max(0, slowShare(bucket, others, 0) - slowShare(bucket, canary, 1));
-      const usual = rateFrom(bucket, others) + buffered;
-      if (!isWorse(sampleOf(own, canary), sampleOf(usual, others), sensitivity)) continue;
+      const usual = rateFrom(bucket, others) + this.#buffered(bucket);
+      if (!this.#isWorse(own, usual)) continue;
       return `${percentText(own)} of its response bodies paused for over ${secondsText(bucket + doubling)}, and ${percentText(usual)} for over ${secondsText(bucket)} in the other versions`;
     }
     return undefined;
   }
+
+  /** A version that begins to stream waits after its headers, where the others wait before theirs. */
+  #buffered(bucket: number): number {
+    return Math.max(0, slowShare(bucket, this.#others, 0) - slowShare(bucket, this.#canary, 1));
+  }
+
+  #isWorse(own: number, usual: number): boolean {
+    return isWorse(sampleOf(own, this.#canary), sampleOf(usual, this.#others), sensitivity);
+  }
 }
 
-function fadedSum({ latency, pauses, successes }: Bodies, factor: number, more: Side): Bodies {
+function fadedSum({ latency, openBodies, pauses, successes }: Bodies, factor: number, more: Side): Bodies {
   const faded = ({ counts, first }: Latency): Latency => ({ first, counts: counts.map((count) => factor * count) });
   return {
     latency: mergeLatency(faded(latency), more.latency),
+    openBodies: mergeLatency(faded(openBodies), more.openBodies),
     pauses: mergeLatency(faded(pauses), more.pauses),
     successes: factor * successes + Math.max(0, more.calls - measures.failed.of(more).bad - more.clientErrors),
   };
@@ -69,6 +94,11 @@ function fadedSum({ latency, pauses, successes }: Bodies, factor: number, more: 
 /** For each success. A body may end long after its call has counted, so this can exceed 1. */
 function rateFrom(bucket: number, { pauses, successes }: Bodies): number {
   return countFrom(bucket, pauses) / (successes || 1);
+}
+
+/** The bodies that were seen open within one doubling of their age, for each success. */
+function openRate(bucket: number, { openBodies, successes }: Bodies): number {
+  return (countFrom(bucket, openBodies) - countFrom(bucket + doubling, openBodies)) / (successes || 1);
 }
 
 /** @param unknown The result without timed calls, as during a warm-up. */

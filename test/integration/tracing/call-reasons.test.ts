@@ -268,6 +268,33 @@ it.each([
   expect(await reported(member, 1)).toEqual(countsOf(reason));
 });
 
+it.each(['library', 'gateway'])('the %s reports a body that is still open, and counts its call once', async (via) => {
+  const responses: ServerResponse[] = [];
+  const port = await serveHttp((request, response) => {
+    if (request.url === '/complete') return void response.end('all');
+    responses.push(response);
+    response.flushHeaders();
+  });
+  const member = await RuleMember.start({ ports: [port] });
+  const clock = new VirtualClock();
+  cleanUp(() => clock.stop());
+  const client = newClient({ servers: member.address, clock });
+  const gateway = via === 'gateway' ? await callerOf('gateway', 'http', member, undefined, clock) : undefined;
+  const get = (path: string) =>
+    gateway ? fetch(`http://127.0.0.1:${gateway.port}/web${path}`) : client.fetch('web', path);
+  const unread = await get('/complete');
+  const stalled = (await get('/stalled')).text();
+  const open = () => member.digests.flatMap(({ openBodies }) => openBodies?.counts ?? []);
+  await clock.advanceUntil(async () => expect(open()).not.toEqual([]), 1_000);
+  expect(new Set(open())).toEqual(new Set([1]));
+  expect(await reported(member, 2)).toEqual({ calls: 2, timed: 2 });
+  responses[0]?.end('late');
+  expect([await stalled, await unread.text()]).toEqual(['late', 'all']);
+  const reports = member.digests.length;
+  await clock.advanceUntil(async () => expect(member.digests.length).toBeGreaterThan(reports + 1), 1_000);
+  expect(await reported(member, 2)).toEqual({ calls: 2, timed: 2 });
+});
+
 it('reports only the longest pause in a body', async () => {
   const responses: ServerResponse[] = [];
   const port = await serveHttp((_, response) => {

@@ -1,6 +1,13 @@
 import { runCli } from '../../../src/cli/program.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
-import { bucketOf, noLatency } from '../../../src/domain/latency.ts';
+import {
+  bucketOf,
+  bucketsPerDoubling,
+  firstOpenBucket,
+  latencyOf,
+  noLatency,
+  startUsOf,
+} from '../../../src/domain/latency.ts';
 import type { CallDigest } from '../../../src/registry/call-stats/tallies.ts';
 import { Captured, testIo } from '../../kit/fixtures/run-cli.ts';
 import { VirtualCluster } from '../../kit/support/client/virtual-cluster.ts';
@@ -11,6 +18,8 @@ export interface Behaviour {
   readonly rejected?: number;
   readonly ms?: number;
   readonly pauseMs?: number;
+  /** This part of the bodies stays open for this time. */
+  readonly open?: readonly [part: number, ms: number];
   /** Callers avoid the instance, and give it only this many calls. */
   readonly calls?: number;
 }
@@ -87,6 +96,7 @@ export class Shop {
       const digests = endpoints.flatMap(({ id, priority, share, version }): CallDigest[] => {
         const {
           pauseMs,
+          open: [openPart, openMs] = [0, 0],
           calls: own,
           errors: errorRate = 0,
           ms = 10,
@@ -102,7 +112,22 @@ export class Shop {
         };
         const instances = [{ id, ...tally }];
         const pauses = pauseMs ? { first: bucketOf(pauseMs * 1_000), counts: [calls - errors] } : noLatency;
-        const digest = { target: 'default/web', version, totalUs: 0, slowestUs: 0, instances, pauses, ...tally };
+        const openBodies = latencyOf((bucket) => {
+          const isSeen =
+            bucket >= firstOpenBucket && bucket % bucketsPerDoubling === 0 && bucket <= bucketOf(openMs * 1_000);
+          // Reports are 5 s apart, so they miss some young bodies.
+          return isSeen ? Math.round(calls * openPart * Math.min(1, startUsOf(bucket) / 5e6)) : 0;
+        });
+        const digest = {
+          target: 'default/web',
+          version,
+          totalUs: 0,
+          slowestUs: 0,
+          instances,
+          pauses,
+          openBodies,
+          ...tally,
+        };
         return calls === 0 ? [] : [digest];
       });
       const follower = [...this.cluster.services].find(([id]) => id !== this.cluster.leader)?.[1];

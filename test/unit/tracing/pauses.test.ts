@@ -13,3 +13,17 @@ it('reports the long pauses of this cluster, also without a call', () => {
     instances: [],
   });
 });
+
+it('reports an open body once in each doubling of its age, until it ends', () => {
+  const meter = new CallMeter();
+  const open = (confirm = () => true) => meter.openBodies.add({ version: 'v1', startMs: 0, confirm });
+  const at = (nowMs: number) => {
+    meter.countOpenBodies(nowMs);
+    const { digests } = detailedDigests([{ name: { namespace: '', service: 'web' }, versions: meter.take() }]);
+    return digests?.[0]?.openBodies?.counts?.join() ?? '0';
+  };
+  const [close] = [open(), open(), open(() => false)];
+  expect([800, 1_000, 1_500, 2_000].map(at)).toEqual(['0', '2', '0', '2']);
+  close();
+  expect([7_000, 12_000, 60_000, 600_000].map(at)).toEqual(['1', '0', '1', '0']);
+});

@@ -51,13 +51,14 @@ type counter struct {
 	total, slowest time.Duration
 	buckets        histogram  // Only successful calls.
 	pauses         *histogram // Nil except in the counter of a whole version.
+	openBodies     *histogram // Likewise.
 }
 
-func (c *counter) ownPauses() *histogram {
-	if c.pauses == nil {
-		c.pauses = &histogram{}
+func allocated(h **histogram) *histogram {
+	if *h == nil {
+		*h = &histogram{}
 	}
-	return c.pauses
+	return *h
 }
 
 func (c *counter) add(other *counter) {
@@ -72,7 +73,10 @@ func (c *counter) add(other *counter) {
 	c.slowest = max(c.slowest, other.slowest)
 	c.buckets.add(&other.buckets)
 	if other.pauses != nil {
-		c.ownPauses().add(other.pauses)
+		allocated(&c.pauses).add(other.pauses)
+	}
+	if other.openBodies != nil {
+		allocated(&c.openBodies).add(other.openBodies)
 	}
 }
 

@@ -23,6 +23,7 @@ type Meter struct {
 	mu        sync.Mutex
 	versions  map[string]group
 	instances int
+	open      map[*OpenBody]int // The bucket from which each counts next.
 }
 
 // Count adds an attempt. The version and id are empty if it found no instance.
@@ -92,12 +93,13 @@ func (m *Meter) Paused(version, id string, duration time.Duration) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.group(version).of("").ownPauses()[bucketOf(duration)]++
+	allocated(&m.group(version).of("").pauses)[bucketOf(duration)]++
 }
 
 func (m *Meter) take() map[string]group {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.countOpenBodies()
 	taken := m.versions
 	m.versions, m.instances = nil, 0
 	return taken

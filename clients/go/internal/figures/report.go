@@ -68,6 +68,7 @@ func (r Report) Request() *pb.ReportCallsRequest {
 			Latency:      sum.buckets.message(),
 			Reasons:      sum.callReasons(),
 			Pauses:       sum.pauses.message(),
+			OpenBodies:   sum.openBodies.message(),
 		})
 	}
 	return request

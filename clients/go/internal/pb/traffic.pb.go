@@ -4465,6 +4465,7 @@ type CallDigest struct {
 	ByKey         bool                   `protobuf:"varint,10,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
 	Reasons       *CallReasons           `protobuf:"bytes,11,opt,name=reasons,proto3" json:"reasons,omitempty"`
 	Pauses        *LatencyBuckets        `protobuf:"bytes,12,opt,name=pauses,proto3" json:"pauses,omitempty"`
+	OpenBodies    *LatencyBuckets        `protobuf:"bytes,13,opt,name=open_bodies,json=openBodies,proto3" json:"open_bodies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4579,6 +4580,13 @@ func (x *CallDigest) GetReasons() *CallReasons {
 func (x *CallDigest) GetPauses() *LatencyBuckets {
 	if x != nil {
 		return x.Pauses
+	}
+	return nil
+}
+
+func (x *CallDigest) GetOpenBodies() *LatencyBuckets {
+	if x != nil {
+		return x.OpenBodies
 	}
 	return nil
 }
@@ -6866,7 +6874,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\afailing\x18\x02 \x01(\bR\afailing\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"-\n" +
 	"\x14ReportHealthResponse\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xb4\x03\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\"\xf8\x03\n" +
 	"\n" +
 	"CallDigest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
@@ -6882,7 +6890,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x06by_key\x18\n" +
 	" \x01(\bR\x05byKey\x128\n" +
 	"\areasons\x18\v \x01(\v2\x1e.rollcall.goclient.CallReasonsR\areasons\x129\n" +
-	"\x06pauses\x18\f \x01(\v2!.rollcall.goclient.LatencyBucketsR\x06pauses\"\xac\x02\n" +
+	"\x06pauses\x18\f \x01(\v2!.rollcall.goclient.LatencyBucketsR\x06pauses\x12B\n" +
+	"\vopen_bodies\x18\r \x01(\v2!.rollcall.goclient.LatencyBucketsR\n" +
+	"openBodies\"\xac\x02\n" +
 	"\vCallReasons\x12\x1f\n" +
 	"\vno_instance\x18\x01 \x01(\x04R\n" +
 	"noInstance\x12#\n" +
@@ -7297,81 +7307,82 @@ var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
 	62,  // 70: rollcall.goclient.CallDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
 	61,  // 71: rollcall.goclient.CallDigest.reasons:type_name -> rollcall.goclient.CallReasons
 	62,  // 72: rollcall.goclient.CallDigest.pauses:type_name -> rollcall.goclient.LatencyBuckets
-	62,  // 73: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
-	61,  // 74: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
-	60,  // 75: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
-	63,  // 76: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
-	68,  // 77: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
-	6,   // 78: rollcall.goclient.MapArrow.security:type_name -> rollcall.goclient.EdgeSecurity
-	61,  // 79: rollcall.goclient.MapArrow.reasons:type_name -> rollcall.goclient.CallReasons
-	89,  // 80: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	67,  // 81: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
-	71,  // 82: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
-	71,  // 83: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
-	89,  // 84: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	72,  // 85: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
-	74,  // 86: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
-	75,  // 87: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
-	75,  // 88: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
-	75,  // 89: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
-	61,  // 90: rollcall.goclient.RecentFigures.reasons:type_name -> rollcall.goclient.CallReasons
-	87,  // 91: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	92,  // 92: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
-	92,  // 93: rollcall.goclient.ZoneSummary.drain:type_name -> rollcall.goclient.Drain
-	89,  // 94: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	77,  // 95: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
-	78,  // 96: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
-	87,  // 97: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	89,  // 98: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	81,  // 99: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
-	91,  // 100: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
-	92,  // 101: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
-	92,  // 102: rollcall.goclient.SearchInstancesResponse.zone_drain:type_name -> rollcall.goclient.Drain
-	87,  // 103: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	92,  // 104: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
-	89,  // 105: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	84,  // 106: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
-	7,   // 107: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	10,  // 108: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	19,  // 109: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	28,  // 110: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	30,  // 111: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	44,  // 112: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	46,  // 113: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	35,  // 114: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
-	49,  // 115: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	51,  // 116: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	54,  // 117: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	58,  // 118: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	64,  // 119: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	66,  // 120: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	70,  // 121: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
-	76,  // 122: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
-	80,  // 123: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
-	83,  // 124: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
-	9,   // 125: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	12,  // 126: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	23,  // 127: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	29,  // 128: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	31,  // 129: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	45,  // 130: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	48,  // 131: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	36,  // 132: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
-	50,  // 133: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	53,  // 134: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	57,  // 135: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	59,  // 136: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	65,  // 137: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	69,  // 138: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	73,  // 139: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
-	79,  // 140: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
-	82,  // 141: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
-	85,  // 142: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
-	125, // [125:143] is the sub-list for method output_type
-	107, // [107:125] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	62,  // 73: rollcall.goclient.CallDigest.open_bodies:type_name -> rollcall.goclient.LatencyBuckets
+	62,  // 74: rollcall.goclient.InstanceDigest.latency:type_name -> rollcall.goclient.LatencyBuckets
+	61,  // 75: rollcall.goclient.InstanceDigest.reasons:type_name -> rollcall.goclient.CallReasons
+	60,  // 76: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
+	63,  // 77: rollcall.goclient.ReportCallsRequest.instances:type_name -> rollcall.goclient.InstanceDigest
+	68,  // 78: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
+	6,   // 79: rollcall.goclient.MapArrow.security:type_name -> rollcall.goclient.EdgeSecurity
+	61,  // 80: rollcall.goclient.MapArrow.reasons:type_name -> rollcall.goclient.CallReasons
+	89,  // 81: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67,  // 82: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
+	71,  // 83: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
+	71,  // 84: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
+	89,  // 85: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	72,  // 86: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
+	74,  // 87: rollcall.goclient.GetCallStatsResponse.recent:type_name -> rollcall.goclient.RecentStats
+	75,  // 88: rollcall.goclient.RecentStats.total:type_name -> rollcall.goclient.RecentFigures
+	75,  // 89: rollcall.goclient.RecentStats.versions:type_name -> rollcall.goclient.RecentFigures
+	75,  // 90: rollcall.goclient.RecentStats.instances:type_name -> rollcall.goclient.RecentFigures
+	61,  // 91: rollcall.goclient.RecentFigures.reasons:type_name -> rollcall.goclient.CallReasons
+	87,  // 92: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	92,  // 93: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
+	92,  // 94: rollcall.goclient.ZoneSummary.drain:type_name -> rollcall.goclient.Drain
+	89,  // 95: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	77,  // 96: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	78,  // 97: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	87,  // 98: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	89,  // 99: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	81,  // 100: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	91,  // 101: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	92,  // 102: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
+	92,  // 103: rollcall.goclient.SearchInstancesResponse.zone_drain:type_name -> rollcall.goclient.Drain
+	87,  // 104: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	92,  // 105: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	89,  // 106: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	84,  // 107: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	7,   // 108: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	10,  // 109: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	19,  // 110: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	28,  // 111: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	30,  // 112: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	44,  // 113: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	46,  // 114: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	35,  // 115: rollcall.goclient.Traffic.GetRollout:input_type -> rollcall.goclient.GetRolloutRequest
+	49,  // 116: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	51,  // 117: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	54,  // 118: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	58,  // 119: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	64,  // 120: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	66,  // 121: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	70,  // 122: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	76,  // 123: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	80,  // 124: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	83,  // 125: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	9,   // 126: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	12,  // 127: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	23,  // 128: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	29,  // 129: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	31,  // 130: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	45,  // 131: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	48,  // 132: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	36,  // 133: rollcall.goclient.Traffic.GetRollout:output_type -> rollcall.goclient.GetRolloutResponse
+	50,  // 134: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	53,  // 135: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	57,  // 136: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	59,  // 137: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	65,  // 138: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	69,  // 139: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	73,  // 140: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	79,  // 141: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	82,  // 142: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	85,  // 143: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	126, // [126:144] is the sub-list for method output_type
+	108, // [108:126] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }

@@ -1,7 +1,7 @@
 """The state of one followed service, which the program's threads share with the background thread."""
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from . import _limits as limits
@@ -12,7 +12,7 @@ from ._config import Config, Query
 from ._cost import Waiting
 from ._errors import NoInstanceError
 from ._identity import CallTls
-from ._meter import Group, Meter
+from ._meter import Group, Meter, OpenBody
 from ._reasons import Reason, causes, reason_of_error, reason_of_status
 from ._rules import rule_of
 from ._spans import start_span
@@ -28,6 +28,7 @@ class Feed:
         self._identity = config.identity
         self._mutex = mutex()
         self._pauses: deque[tuple[str, float]] = deque(maxlen=limits.PAUSES_MAX)
+        self._open_bodies: set[OpenBody] = set()
         self._balancer = Balancer(
             selects_role=bool(query.tags or query.metadata), zone=config.zone, pass_over_slow=config.pass_over_slow
         )
@@ -124,10 +125,24 @@ class Feed:
         if seconds >= limits.PAUSE_MIN and "/" not in target.id:
             self._pauses.append((target.version, seconds))
 
+    def opened(self, target: Target, started: float, is_closed: Callable[[], bool] | None) -> OpenBody:
+        """Reports a body of this cluster until it is `closed`. Neither takes the mutex, for the reason in `paused`."""
+        body = OpenBody(target.version, started, is_closed)
+        if len(self._open_bodies) < limits.OPEN_BODIES_MAX and "/" not in target.id:
+            self._open_bodies.add(body)
+        return body
+
+    def closed(self, body: OpenBody) -> None:
+        self._open_bodies.discard(body)
+
     def take_counts(self) -> dict[str, Group]:
         with self._mutex:
             for _ in range(len(self._pauses)):
                 self._meter.paused(*self._pauses.popleft())
+            now = monotonic()
+            for body in self._open_bodies.copy():
+                if (body.is_closed and body.is_closed()) or not self._meter.still_open(body, now):
+                    self.closed(body)
             return self._meter.take()
 
 

@@ -14,6 +14,7 @@ from ._cost import Waiting
 from ._engine import Core, process_mutex
 from ._errors import RollcallError
 from ._feed import Feed
+from ._meter import OpenBody
 from ._reasons import Reason, causes, reason_of_error, reason_of_status
 from ._spans import start_span
 
@@ -92,6 +93,7 @@ class Call:
         self._headers = headers
         self._replayable = replayable
         self._tried: list[Server] = []
+        self._open_body: OpenBody | None = None
         self.body_ended = False
         self._aim(feed.pick(monotonic()))
 
@@ -204,10 +206,15 @@ class Call:
         error.add_note(f"instance {target.id} at {target.authority}{expected}; see `rollcall explain {self.service}`")
         return (not sent or (not timed_out and self._is_repeatable())) and self._retry()
 
+    def body_awaited(self, is_closed: Callable[[], bool] | None = None) -> None:
+        """The program reads the body, which counts as open until it ends. `is_closed` notices a silent end."""
+        if self._reason is None and self._open_body is None and not self.body_ended:
+            self._open_body = self._feed.opened(self.server.target, self._received_at, is_closed)
+
     def body_broke(self) -> None:
         """Only the figures change: the span has ended with the headers, and the program has the response."""
         if self._outcome is Outcome.SUCCESS and not self.body_ended:
-            self.body_ended = True
+            self._end_body()
             self._feed.fail_late(self.server.target, self._latency_us)
 
     def body_abandoned(self, is_timeout: bool) -> None:
@@ -216,7 +223,7 @@ class Call:
         if self._is_event_stream and not is_timeout:
             self.body_closed()
         elif self._reason is None and not self.body_ended:
-            self.body_ended = True
+            self._end_body()
             self._feed.abandon_late(self.server.target, self._latency_us)
 
     def received(self) -> None:
@@ -229,7 +236,12 @@ class Call:
         if self._reason is None and not self.body_ended:
             self.received()
             self._feed.paused(self.server.target, self._pause)
+        self._end_body()
+
+    def _end_body(self) -> None:
         self.body_ended = True
+        if self._open_body:
+            self._feed.closed(self._open_body)
 
     def _record(self, outcome: Outcome, reason: Reason | None) -> None:
         self._outcome, self._reason = outcome, reason

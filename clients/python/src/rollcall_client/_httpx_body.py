@@ -24,6 +24,7 @@ class _Body:
 
 class SyncBody(_Body):
     def __iter__(self) -> Iterator[bytes]:
+        self._call.body_awaited()
         try:
             for chunk in self._source:
                 self._call.received()
@@ -39,6 +40,7 @@ class SyncBody(_Body):
 
 class AsyncBody(_Body):
     async def __aiter__(self) -> AsyncIterator[bytes]:
+        self._call.body_awaited()
         chunks = aiter(self._source)
         try:
             async for chunk in chunks:

@@ -52,6 +52,7 @@ UNCONNECTED_MAX = 10  # So many targets, with no success between them, make a la
 CANCELLED_MAX = 1.0  # A call that is cancelled later counts as an error, like a timeout.
 PAUSE_MIN = 0.05  # Shorter pauses in a response body are not reported.
 PAUSES_MAX = 10_000  # Of one query in a report.
+OPEN_BODIES_MAX = 10_000  # Of one query. Bounds the memory for bodies that a program never closes.
 AVOID_MIN = 1.0
 AVOID_MAX = 30.0
 SLOW_START = 10.0

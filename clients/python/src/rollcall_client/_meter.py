@@ -1,7 +1,7 @@
 """The counts of calls by version and instance. They have no clock, lock or I/O."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from math import log2
 
@@ -13,10 +13,21 @@ from ._reasons import CLIENT_ERRORS, ERRORS, Reason
 _BASE_US = 100
 _BUCKETS_PER_DOUBLING = 4
 _LAST_BUCKET = 79
+_FIRST_OPEN_BUCKET = 52  # As in the message CallDigest.
 
 
 def bucket_of(us: int) -> int:
     return min(_LAST_BUCKET, int(_BUCKETS_PER_DOUBLING * log2(us / _BASE_US))) if us > _BASE_US else 0
+
+
+@dataclass(slots=True, eq=False)
+class OpenBody:
+    """The body of a success that the program reads."""
+
+    version: str
+    started: float
+    is_closed: Callable[[], bool] | None
+    due_bucket: int = _FIRST_OPEN_BUCKET
 
 
 @dataclass(slots=True)
@@ -29,6 +40,7 @@ class Counts:
     buckets: defaultdict[int, int] = field(default_factory=lambda: defaultdict(int))  # Only successful calls.
     reasons: defaultdict[str, int] = field(default_factory=lambda: defaultdict(int))  # By field of CallReasons.
     pauses: Counter[int] = field(default_factory=Counter)
+    open_bodies: Counter[int] = field(default_factory=Counter)
 
     @property
     def mean_us(self) -> float:
@@ -45,6 +57,7 @@ class Counts:
         for reason, count in other.reasons.items():
             self.reasons[reason] += count
         self.pauses.update(other.pauses)
+        self.open_bodies.update(other.open_bodies)
 
     def reconcile(self) -> None:
         """Fits in the errors of calls that an earlier report has counted.
@@ -129,6 +142,14 @@ class Meter:
         """Counts the longest pause in the body of a success."""
         self._group(version)[""].pauses[bucket_of(round(seconds * 1e6))] += 1
 
+    def still_open(self, body: OpenBody, now: float) -> bool:
+        """Counts a body once in each doubling of its age. Returns whether it can count again."""
+        bucket = bucket_of(round((now - body.started) * 1e6))
+        if bucket >= body.due_bucket:
+            self._group(body.version)[""].open_bodies[bucket] += 1
+            body.due_bucket = bucket - bucket % _BUCKETS_PER_DOUBLING + _BUCKETS_PER_DOUBLING
+        return body.due_bucket <= _LAST_BUCKET
+
     def take(self) -> dict[str, Group]:
         """By version. Never empty, so that a service without calls stays on the map."""
         taken, self._versions, self._instances = self._versions, {}, 0
@@ -174,6 +195,7 @@ def report_of(taken: Iterable[tuple[str, str, dict[str, Group]]]) -> wire.Report
             slowest_us=total.slowest_us,
             latency=_histogram(total.buckets),
             pauses=_histogram(total.pauses),
+            open_bodies=_histogram(total.open_bodies),
             reasons=total.reasons or None,
         )
         for id, each in group.items():

@@ -45,6 +45,7 @@ def watch_body(call: Call, response: requests.Response) -> None:
     def error_catcher() -> Iterator[None]:
         if reference().closed:
             call.body_closed()
+        call.body_awaited(lambda: getattr(reference(), "closed", True))
         try:
             with kind._error_catcher(reference()):
                 yield

@@ -650,7 +650,8 @@ class CallDigest(_message.Message):
     by_key: bool
     reasons: CallReasons
     pauses: LatencyBuckets
-    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., total_us: _Optional[int] = ..., slowest_us: _Optional[int] = ..., version: _Optional[str] = ..., latency: _Optional[_Union[LatencyBuckets, _Mapping]] = ..., client_errors: _Optional[int] = ..., by_key: _Optional[bool] = ..., reasons: _Optional[_Union[CallReasons, _Mapping]] = ..., pauses: _Optional[_Union[LatencyBuckets, _Mapping]] = ...) -> None: ...
+    open_bodies: LatencyBuckets
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., calls: _Optional[int] = ..., errors: _Optional[int] = ..., total_us: _Optional[int] = ..., slowest_us: _Optional[int] = ..., version: _Optional[str] = ..., latency: _Optional[_Union[LatencyBuckets, _Mapping]] = ..., client_errors: _Optional[int] = ..., by_key: _Optional[bool] = ..., reasons: _Optional[_Union[CallReasons, _Mapping]] = ..., pauses: _Optional[_Union[LatencyBuckets, _Mapping]] = ..., open_bodies: _Optional[_Union[LatencyBuckets, _Mapping]] = ...) -> None: ...
 
 class InstanceDigest(_message.Message):
     digest: int

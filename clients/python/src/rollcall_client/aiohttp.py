@@ -130,4 +130,5 @@ def _watch_body(call: Call, response: aiohttp.ClientResponse) -> None:
         else:
             call.body_closed()
 
+    call.body_awaited()
     response.connection.add_callback(released)

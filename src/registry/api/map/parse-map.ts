@@ -65,6 +65,7 @@ export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
       ...tally,
       ...(digest.by_key && { byKey: true }),
       ...(digest.pauses && { pauses: checkedLatency(`digests[${i}].pauses`, digest.pauses.values) }),
+      ...(digest.open_bodies && { openBodies: checkedLatency(`digests[${i}].open_bodies`, digest.open_bodies.values) }),
     };
   });
   const unassigned = digests.map(({ calls, clientErrors, errors, instances }) => ({

@@ -11,15 +11,17 @@ final class CallCounter {
   /** Shorter pauses in a response body are not reported. */
   static final long MIN_PAUSE_MICROS = 50_000;
 
-  private static final int BUCKETS = 80;
+  static final int BUCKETS = 80;
   private static final int REASONS = Reason.values().length;
 
   private final int[] buckets = new int[BUCKETS];
   private final int[] reasons = new int[REASONS];
   private int retried;
 
-  /** Null without any. Only the counter of a whole version has pauses. */
+  /** Null without any. Only the counter of a whole version has pauses and open bodies. */
   private int[] pauses;
+
+  private int[] openBodies;
 
   private int calls;
   private int errors;
@@ -87,6 +89,17 @@ final class CallCounter {
     ownPauses()[bucketOf(micros)]++;
   }
 
+  void countOpenBody(int bucket) {
+    ownOpenBodies()[bucket]++;
+  }
+
+  private int[] ownOpenBodies() {
+    if (openBodies == null) {
+      openBodies = new int[BUCKETS];
+    }
+    return openBodies;
+  }
+
   private int[] ownPauses() {
     if (pauses == null) {
       pauses = new int[BUCKETS];
@@ -108,6 +121,9 @@ final class CallCounter {
       buckets[i] += other.buckets[i];
       if (other.pauses != null) {
         ownPauses()[i] += other.pauses[i];
+      }
+      if (other.openBodies != null) {
+        ownOpenBodies()[i] += other.openBodies[i];
       }
     }
   }
@@ -134,6 +150,9 @@ final class CallCounter {
             .setSlowestUs(slowestMicros);
     if (pauses != null) {
       digest.setPauses(histogram(pauses));
+    }
+    if (openBodies != null) {
+      digest.setOpenBodies(histogram(openBodies));
     }
     reasons().ifPresent(digest::setReasons);
     return calls == errors ? digest : digest.setLatency(histogram(buckets));

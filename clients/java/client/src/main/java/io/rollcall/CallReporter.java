@@ -22,6 +22,7 @@ final class CallReporter {
 
   private final Context context;
   private final Map<Service, Integer> followed = new HashMap<>();
+  private final OpenBodies openBodies = new OpenBodies();
   private CallCounters counters = new CallCounters();
   private String name;
   private long since;
@@ -88,6 +89,17 @@ final class CallReporter {
     counters.of(service, version, "").countPause(micros);
   }
 
+  /** Reports the body as open until the result is run. */
+  synchronized Runnable openBody(Service service, String version) {
+    var body = new OpenBodies.Body(service, version, context.loop().now());
+    openBodies.add(body);
+    return () -> closeBody(body);
+  }
+
+  private synchronized void closeBody(OpenBodies.Body body) {
+    openBodies.remove(body);
+  }
+
   /** Sends the unreported calls of a closing client, and waits. Do not call it on the loop. */
   void reportLast() {
     CompletableFuture.supplyAsync(this::sendLast, context.loop())
@@ -119,6 +131,7 @@ final class CallReporter {
       report.setService(name).setIntervalMs(Math.max(1, now - since));
       since = now;
       services = List.copyOf(followed.keySet());
+      openBodies.countIn(counters, now);
       taken = counters;
       counters = new CallCounters();
     }

@@ -30,6 +30,7 @@ final class ObservedBody<T> implements BodySubscriber<T>, Flow.Subscription {
   @Override
   public void onSubscribe(Flow.Subscription subscription) {
     this.subscription = subscription;
+    pick.bodyAwaited();
     subscriber.onSubscribe(this);
   }
 

@@ -39,6 +39,9 @@ public final class Pick {
 
   private final AtomicLong longestPauseNanos = new AtomicLong();
 
+  /** Ends the reports of an open body. Null until the program reads it; guarded by this. */
+  private Runnable closeBody;
+
   /** A client error is a success too, but keeps its reason if its body is abandoned. */
   private volatile boolean hasReason;
 
@@ -135,7 +138,7 @@ public final class Pick {
    * error on the map. The balancer and the span are not affected.
    */
   public void bodyFailed() {
-    long micros = successMicros.getAndSet(-1);
+    long micros = endBody();
     if (micros >= 0) {
       resolver.countBrokenBody(node.destination(), micros);
       mayCountRetry.set(true);
@@ -147,7 +150,7 @@ public final class Pick {
    * counts as abandoned on the map. The balancer and the span are not affected.
    */
   public void bodyAbandoned() {
-    long micros = successMicros.getAndSet(-1);
+    long micros = endBody();
     if (micros >= 0 && !hasReason) {
       resolver.countAbandonedBody(node.destination(), micros);
     }
@@ -167,6 +170,25 @@ public final class Pick {
     }
   }
 
+  /**
+   * Reports that the program begins to read the response after {@code done(SUCCESS)}. Until its end
+   * is reported, the body counts as open, which a rollout compares with the other versions.
+   */
+  public synchronized void bodyAwaited() {
+    if (closeBody == null && successMicros.get() >= 0 && !hasReason) {
+      closeBody = resolver.openBody(node.destination());
+    }
+  }
+
+  /** Returns the latency of a success the first time, and otherwise a negative number. */
+  private synchronized long endBody() {
+    long micros = successMicros.getAndSet(-1);
+    if (micros >= 0 && closeBody != null) {
+      closeBody.run();
+    }
+    return micros;
+  }
+
   /** Reports that a part of the response has arrived. Without it, the whole body is one pause. */
   public void bodyContinued() {
     long now = System.nanoTime() - startNanos;
@@ -181,7 +203,7 @@ public final class Pick {
    * compares its longest pause with those of the other versions.
    */
   public void bodyEnded() {
-    if (successMicros.getAndSet(-1) >= 0 && !hasReason) {
+    if (endBody() >= 0 && !hasReason) {
       bodyContinued();
       resolver.countPause(node.destination(), longestPauseNanos.get() / 1_000);
     }

@@ -163,6 +163,11 @@ final class Resolver {
     }
   }
 
+  /** Reports a body of this cluster as open until the result is run. */
+  Runnable openBody(Destination instance) {
+    return instance.id().contains("/") ? () -> {} : reporter.openBody(service, instance.version());
+  }
+
   void countMiss(Reason reason) {
     reporter.count(service, "", "", reason, 0);
   }

@@ -67,6 +67,16 @@ class BrokenBodyTest {
   }
 
   @Test
+  void reportsABodyAsOpenUntilItsEnd() throws Exception {
+    serve(200);
+    var body = http.send(GET, BodyHandlers.ofInputStream()).body();
+    assertEquals(List.of(1), member.nextReport().getDigests(0).getOpenBodies().getCountsList());
+    assertEquals(List.of(1), member.nextReport().getDigests(0).getOpenBodies().getCountsList());
+    body.close();
+    assertEquals(List.of(), member.nextReport().getDigests(0).getOpenBodies().getCountsList());
+  }
+
+  @Test
   void countsABrokenRejectionOnlyAsAnError() throws IOException {
     serve(404);
     assertThrows(IOException.class, () -> http.send(GET, onPart(() -> breaks.complete(null))));

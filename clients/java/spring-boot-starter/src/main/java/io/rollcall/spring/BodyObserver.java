@@ -32,6 +32,7 @@ final class BodyObserver {
 
   <T> Flux<T> observe(Publisher<T> body) {
     return Flux.from(body)
+        .doOnSubscribe(subscription -> pick.bodyAwaited())
         .doOnError(this::failed)
         .doOnCancel(this::cancelled)
         .doOnComplete(this::stop)
@@ -86,6 +87,7 @@ final class BodyObserver {
   }
 
   private long observed(Read read) throws IOException {
+    pick.bodyAwaited();
     try {
       long result = read.run();
       pick.bodyContinued();
