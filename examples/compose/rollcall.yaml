@@ -12,7 +12,6 @@ services:
     command: dev --listen 0.0.0.0 --data /var/lib/rollcall
     volumes: ["rollcall:/var/lib/rollcall"]
     ports: ["127.0.0.1:7403:7403"]
-    labels: [rollcall.member] # The sync withdraws the containers before this one stops.
 
   sync:
     <<: *rollcall

@@ -4,7 +4,7 @@ import { formatAge } from '../base/text/duration.ts';
 /** This namespace holds a status key for each sync, and the lock of its active process. */
 export const syncNamespace = 'rollcall-sync';
 
-/** How long `rollcall dev --listen` serves after SIGTERM, so that a Docker sync can withdraw its containers. */
+/** How long `rollcall dev --listen` serves after SIGTERM, so that a Docker sync can withdraw containers that share a port. */
 export const containerStopDelayMs = 2_000;
 
 /** A drain does not wait for a sync that has been stopped for longer: it may be retired. */

@@ -6,7 +6,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { callbackify } from 'node:util';
 import type { buildConnector } from 'undici';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
-import { containerIn } from '../domain/instances/container-endpoint.ts';
+import { containerIn, unconfirmedIn } from '../domain/instances/container-endpoint.ts';
 
 const dockerNameServer = '127.0.0.11';
 /** While the engine hangs, each new connection waits for this; Node.js may take up to three times as long. */
@@ -23,9 +23,22 @@ export function hostOf({ address, identity, name, protocol }: Omit<PickedEndpoin
   return `${container}.${address}.container.invalid`;
 }
 
-export const lookUpHost: LookupFunction = (host, options, done) => {
+/** The address for `Host` and `:authority`, which stays the same while the sync has withdrawn it. */
+export function shownAddress(address: string): string {
+  return unconfirmedIn(address)?.address ?? address;
+}
+
+/** Undefined: the host names no container. `isUnconfirmed`: no sync vouches for the address. */
+function containerAt(host: string) {
+  const unconfirmed = unconfirmedIn(host);
+  if (unconfirmed !== undefined) return { ...unconfirmed, isUnconfirmed: true };
   const [, container, address = ''] = containerHost.exec(host) ?? [];
-  if (container === undefined) return dns.lookup(host, options, done);
+  return container === undefined ? undefined : { container, address, isUnconfirmed: false };
+}
+
+export const lookUpHost: LookupFunction = (host, options, done) => {
+  const { address } = containerAt(host) ?? {};
+  if (address === undefined) return dns.lookup(host, options, done);
   process.nextTick(done, null, options.all === true ? [{ address, family: 4 }] : address, 4);
 };
 
@@ -48,21 +61,25 @@ export function confirming(connect: buildConnector.connector): buildConnector.co
  * attempt to connect, the address can pass to another container.
  */
 export function confirmHost(host: string, done: (error: Error | null) => void): void {
-  const [, container, address = ''] = containerHost.exec(host) ?? [];
-  if (container === undefined) done(null);
-  else callbackify(checkAddress)(container, address, done);
+  const found = containerAt(host);
+  if (found === undefined) done(null);
+  else callbackify(checkAddress)(found.container, found.address, found.isUnconfirmed, done);
 }
 
-/** Throws if Docker responds, and the container has ended or has another address in that network. */
-async function checkAddress(container: string, address: string): Promise<void> {
+/** Throws if the container has ended or has another address in that network, or if nobody vouches for the address. */
+async function checkAddress(container: string, address: string, isUnconfirmed: boolean): Promise<void> {
   const subnet = dns.getServers().includes(dockerNameServer) ? ownSubnetWith(address) : undefined;
-  if (subnet === undefined) return;
+  if (subnet === undefined ? isUnconfirmed : await hasLeft(container, address, subnet, isUnconfirmed))
+    throw Object.assign(new Error(`Docker's DNS has no container ${container} there`), { code: 'NO_CONTAINER' });
+}
+
+/** @param ifSilent The result if Docker does not respond. */
+async function hasLeft(container: string, address: string, subnet: BlockList, ifSilent: boolean): Promise<boolean> {
   // Docker passes an unknown name on to other servers, so only a name that it knows shows whether it responds.
   const own = addressesOf(hostname());
   // This is its address in the first network that both containers share, which may be another one.
   const [found] = await addressesOf(container);
-  if (found === undefined ? (await own).length > 0 : found !== address && subnet.check(found))
-    throw Object.assign(new Error(`Docker's DNS has no container ${container} there`), { code: 'NO_CONTAINER' });
+  return found === undefined ? ifSilent || (await own).length > 0 : found !== address && subnet.check(found);
 }
 
 function addressesOf(name: string): Promise<readonly string[]> {

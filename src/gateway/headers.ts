@@ -3,6 +3,7 @@ import type { ResolvedEndpoint } from '../client/types.ts';
 import type { Network } from '../daemon/net/targets.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { type Headers, headersOf, type RawHeaders, withSingletons } from './header-fields.ts';
+import { shownAddress } from './container-addresses.ts';
 import { externalUrlOf } from './listener/proxies.ts';
 
 /** The header with the caller's token; never forwarded. */
@@ -86,7 +87,7 @@ export function headersFor(
   const { remoteAddress = '' } = request.socket;
   const outside = externalUrlOf(request.headers, remoteAddress, trustedProxies);
   const outsideHost = outside.host ?? request.headers.host;
-  headers['host'] = ownHost || formatHostPort({ host: address, port });
+  headers['host'] = ownHost || formatHostPort({ host: shownAddress(address), port });
   headers['via'] = via === undefined ? `1.1 ${pseudonym}` : `${via}, 1.1 ${pseudonym}`;
   headers['x-forwarded-for'] = callers === undefined ? remoteAddress : [callers, remoteAddress].flat().join(', ');
   headers['x-forwarded-proto'] = outside.proto ?? (isSecure ? 'https' : 'http');

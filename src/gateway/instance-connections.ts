@@ -6,7 +6,7 @@ import type { Clock } from '../base/clock.ts';
 import type { PickedEndpoint } from '../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { setConnectTimer } from './connected.ts';
-import { confirmHost, hostOf, lookUpHost } from './container-addresses.ts';
+import { confirmHost, hostOf, lookUpHost, shownAddress } from './container-addresses.ts';
 import { http2Limits } from './listener/http2-server.ts';
 import type { RemoteHop } from './remote-gateways.ts';
 
@@ -136,5 +136,5 @@ export class InstanceConnection {
 }
 
 function addressOf({ address, port }: Address): string {
-  return formatHostPort({ host: address, port });
+  return formatHostPort({ host: shownAddress(address), port });
 }

@@ -73,7 +73,9 @@ export interface Source {
   readonly staysOpen?: boolean;
   /** Set if another service may get a removed instance's address at once. Removals then wait for no write. */
   readonly reusesAddresses?: boolean;
-  /** Whether the source has seen the only member begin to stop, since the last call. An update announces that. */
+  /** The originals of the last update whose address and port another service can get. */
+  readonly confusableIds?: readonly string[];
+  /** Whether the only member has begun to stop since the last call, with `confusableIds`. An update announces that. */
   takeMemberStop?(): boolean;
   /**
    * Yields a complete list, then each change, until the signal is aborted. Throws if the source fails, times out, or

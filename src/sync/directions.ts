@@ -64,6 +64,7 @@ export interface SyncDirectionsOptions {
   readonly cluster: string;
   /** Copies in Rollcall get no lease. */
   readonly isPersistent: boolean;
+  readonly memberHost?: string | undefined;
 }
 
 /** Both directions between Rollcall and one registry. */
@@ -81,10 +82,11 @@ export function syncDirectionsOf({
   cluster,
   config,
   isPersistent,
+  memberHost,
 }: SyncDirectionsOptions): SyncDirections {
   const http = new RemoteHttp(config, clock);
   const names = new ServiceNames(config, 'import');
-  const remote = { clock, cluster, config, http, names };
+  const remote = { clock, cluster, config, http, names, memberHost };
   const target = targets[config.kind](remote);
   return {
     import: {

@@ -29,6 +29,8 @@ import { type SyncDirections, syncDirectionsOf } from './directions.ts';
 export interface LinkOptions {
   readonly config: RegistryConfig;
   readonly client: RollcallClient;
+  /** As in `Remote`. */
+  readonly memberHost?: string | undefined;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** Take over copies created by another cluster. */
@@ -51,7 +53,7 @@ export const linkTimes = {
 const namedMax = 10;
 
 /** Whether the copies have addresses in Docker's networks, instead of published ports. */
-export function hasNetworkAddresses({ hostAddress, kind }: RegistryConfig): boolean {
+function hasNetworkAddresses({ hostAddress, kind }: RegistryConfig): boolean {
   return kind === 'docker' && hostAddress === '';
 }
 
@@ -105,14 +107,21 @@ export class Link {
   }
 
   async #work(signal: AbortSignal): Promise<void> {
-    const { client, clock, config, logger, stopping } = this.#options;
+    const { client, clock, config, logger, memberHost, stopping } = this.#options;
     const { entry, header } = await client.config.get(this.name, { namespace: syncNamespace, signal });
     const before = statusIn(this.name, entry?.text ?? '')?.directions ?? [];
-    const byDirection = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
+    const byDirection = syncDirectionsOf({
+      client,
+      clock,
+      config,
+      cluster: header.clusterId,
+      isPersistent: false,
+      memberHost,
+    });
     byDirection.export.source.confirmed = confirmedIn(entry?.text ?? '');
     const owner = new Owner(header.clusterId, this.#takesOver);
     const onMemberStop = async (): Promise<void> => {
-      logger.info({}, 'the member stops; withdrawing the containers until it is back');
+      logger.info({}, 'the member stops; withdrawing the addresses of containers that share a port until it is back');
       await Promise.all([this.#withdraw(byDirection), pause(clock, linkTimes.memberStopMs, signal)]);
     };
     this.#mirrors = directions.flatMap((direction) => {
@@ -144,10 +153,14 @@ export class Link {
     }
   }
 
-  /** Without a sync and a member, no caller would learn when Docker gives an address to another container. */
-  async #withdraw(directions: SyncDirections): Promise<void> {
+  /**
+   * Without a sync and a member, no caller would learn when Docker gives an address to another container. That matters
+   * only where another service has the same port.
+   */
+  async #withdraw({ import: { source, target } }: SyncDirections): Promise<void> {
+    const { confusableIds = [] } = source;
     try {
-      if (await this.#lock.isHeld()) await directions.import.target.drainAll();
+      if (confusableIds.length > 0 && (await this.#lock.isHeld())) await target.withdraw(confusableIds);
     } catch (error) {
       this.#options.logger.warn({ problem: problemOf(error) }, 'could not withdraw the containers');
     }

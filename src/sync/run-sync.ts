@@ -4,20 +4,21 @@ import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
 import { untilCalled } from '../base/until-called.ts';
 import type { RollcallClient } from '../client/client.ts';
+import { hostOf } from '../client/connection/addresses.ts';
 import { pause } from '../client/connection/backoff.ts';
 import { HttpServer } from '../daemon/http/http-server.ts';
 import { operatingRoutes } from '../daemon/http/operating-routes.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { openLog } from '../daemon/telemetry/logger.ts';
 import type { SyncConfig } from './config.ts';
-import { hasNetworkAddresses, Link } from './link.ts';
+import { Link } from './link.ts';
 import { failOnDeadSocket } from './registries/docker/dead-socket.ts';
 import { socketPathIn } from './registries/docker/docker-host.ts';
 import { SyncMetrics } from './sync-metrics.ts';
 import { Quotas } from '../domain/limits/shared-quota.ts';
 
 const graceMs = 1_000;
-/** Docker stops the sync together with other containers, whose published ports must still be withdrawn. */
+/** Docker stops the sync together with other containers, which must still be withdrawn. */
 const dockerLingerMs = 1_000;
 /** Compose starts no new container while an old one waits for a member that has stopped with it. */
 const dockerStopMsMax = 2_000;
@@ -25,11 +26,13 @@ const dockerStopMsMax = 2_000;
 export interface SyncOptions {
   readonly config: SyncConfig;
   readonly client: RollcallClient;
+  /** The addresses that the client was given. */
+  readonly servers: readonly string[];
   readonly takesOver: boolean;
 }
 
 /** Runs a sync until the signal is aborted. Rejects if it cannot start, or needs a restart. */
-export async function runSync({ client, config, takesOver }: SyncOptions, signal: AbortSignal): Promise<void> {
+export async function runSync({ client, config, servers, takesOver }: SyncOptions, signal: AbortSignal): Promise<void> {
   letPoolRest();
   const clock = new SystemClock();
   const log = openLog({ level: 'info', format: 'auto', memberId: 'sync', clock });
@@ -39,6 +42,7 @@ export async function runSync({ client, config, takesOver }: SyncOptions, signal
       new Link({
         config: registry,
         client,
+        memberHost: servers.length === 1 ? hostOf(servers[0] ?? '') : undefined,
         clock,
         takesOver,
         stopping: signal,
@@ -78,7 +82,7 @@ async function runLinks(
   const engines = registries.filter(({ kind }) => kind === 'docker');
   const sockets = engines.flatMap(({ url }) => socketPathIn(url) ?? []);
   const stopped = untilCalled(() => () => undefined, signal).catch(() =>
-    engines.every(hasNetworkAddresses) ? undefined : pause(clock, dockerLingerMs, end.signal),
+    engines.length === 0 ? undefined : pause(clock, dockerLingerMs, end.signal),
   );
   const running = links.map((link) => link.run(end.signal));
   try {

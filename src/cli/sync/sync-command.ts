@@ -61,9 +61,13 @@ export function addSyncCommand(program: Command, io: CliIo): void {
         : await loadConfig(configFile(flags), io);
       const { runSync } = await import('../../sync/run-sync.ts');
       const takesOver = flags.takeOver === true;
-      const run = withClient(context, (client) => runSync({ config, client, takesOver }, signal), {
-        isLongRunning: true,
-      });
+      const run = withClient(
+        context,
+        (client) => runSync({ config, client, servers: context.servers, takesOver }, signal),
+        {
+          isLongRunning: true,
+        },
+      );
       await run.catch((error: unknown) => {
         if (error instanceof SyncError) {
           const hint = 'start the sync again; give its container a restart policy, which mounts the new socket';

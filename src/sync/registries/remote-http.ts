@@ -25,6 +25,8 @@ export interface Remote {
   readonly cluster: string;
   /** Selects and renames the imported services. */
   readonly names: ServiceNames;
+  /** The host of the only member that the sync knows; undefined if there are several. */
+  readonly memberHost?: string | undefined;
 }
 
 export interface Call {

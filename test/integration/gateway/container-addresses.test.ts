@@ -4,6 +4,7 @@ import { createServer, get } from 'node:http';
 import { promisify } from 'node:util';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { confirmHost } from '../../../src/gateway/container-addresses.ts';
+import { unconfirmedHost } from '../../../src/domain/instances/container-endpoint.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { cleanUp } from '../../kit/fixtures/cleanup.ts';
 import { listen } from '../../kit/fixtures/servers.ts';
@@ -17,15 +18,15 @@ const failing = (code: string) => () => Promise.reject(Object.assign(new Error(c
 afterEach(() => void vi.restoreAllMocks());
 
 /** Whether a plain call, an upgrade, a call to all instances and a gRPC call reach the address of the container. */
-async function reached(): Promise<readonly boolean[]> {
+async function reached(host = '127.0.0.1'): Promise<readonly boolean[]> {
   const hosts = new Set<string | undefined>();
   const instance = createServer(({ headers }, response) => (hosts.add(headers.host), response.end()));
   instance.on('upgrade', ({ headers }, socket) => (hosts.add(headers.host), socket.end('HTTP/1.1 200 OK\r\n\r\n')));
   const port = await listen(instance);
   cleanUp(() => instance.close().closeAllConnections());
   const endpoint = `--id a --persistent --endpoint docker-${container}=`;
-  await cluster.must(`register web ${endpoint}http://127.0.0.1:${port}`);
-  await cluster.must(`register greeter ${endpoint}grpc://127.0.0.1:${(await ChattyService.start()).port}`);
+  await cluster.must(`register web ${endpoint}http://${host}:${port}`);
+  await cluster.must(`register greeter ${endpoint}grpc://${host}:${(await ChattyService.start()).port}`);
   const gateway = await startGateway(cluster.servers, { anonymous: true, services: { '*': {} } });
   const isOk = (headers: Record<string, string>): Promise<boolean> =>
     new Promise((resolve) =>
@@ -64,6 +65,17 @@ describe("a gateway that calls a container's address", () => {
     asked.mockImplementation((name) => (name === container ? ofContainer() : ofGateway()));
     expect(await reached()).toEqual([isCalled, isCalled, isCalled, isCalled]);
     expect(asked).toHaveBeenCalledWith(container);
+  });
+
+  it.each([
+    ['Docker confirms it', true, '127.0.0.11', at('127.0.0.1')],
+    ['the container has another', false, '127.0.0.11', at('127.0.0.2')],
+    ['the engine is down', false, '127.0.0.11', failing(dns.CONNREFUSED)],
+    ['the gateway is outside of Docker', false, '127.0.0.1', at('127.0.0.1')],
+  ])('that the sync has withdrawn, if %s: %s', async (_, isCalled, server, response) => {
+    vi.spyOn(dns, 'getServers').mockReturnValue([server]);
+    vi.spyOn(prototype, 'resolve4').mockImplementation(response);
+    expect(await reached(unconfirmedHost(container, '127.0.0.1'))).toEqual([isCalled, isCalled, isCalled, isCalled]);
   });
 
   it('asks only once it is connected, since the address can pass on until then', async () => {

@@ -26,7 +26,7 @@ beforeEach(async () => {
 
 /** Follows the engine until the test ends. Its time stands still, so only events and `clock` cause updates. */
 function read(settings: object = {}, ownIds: readonly string[] = []): SourceReader {
-  const remote = { ...remoteOf({ kind: 'docker', url: docker.url, ...settings }), clock };
+  const remote = { ...remoteOf({ kind: 'docker', url: docker.url, ...settings }), clock, memberHost: 'rollcall' };
   const [end, taken] = [new AbortController(), updates];
   source = new DockerSource(remote, () => Promise.resolve(ownIds));
   const reader: SourceReader = new SourceReader(source, clock, () =>
@@ -67,14 +67,17 @@ it.each([
   [{ 'com.docker.compose.project': 'shop', 'com.docker.compose.oneoff': 'True' }, '15', false],
   [{ 'com.docker.compose.project': 'other' }, '15', false],
   [{}, '15', false],
+  [{ name: 'rollcall' }, '15', true],
+  [{ 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'db' }, '15', false],
 ])('a member with the labels %j and the signal %s withdraws the containers: %s', async (labels, signal, expected) => {
   docker.set('sync', { labels: { 'com.docker.compose.project': 'shop' } });
-  docker.set('member', { labels: { 'rollcall.member': '', ...labels } });
+  docker.set('member', { labels: { 'com.docker.compose.service': 'rollcall', ...labels } });
+  docker.set('c', { labels: { 'rollcall.service': 'cart' } });
   await lineOf({}, {}, ['sync']);
   docker.emit('member', 'kill', { signal });
   docker.emit('a', 'pause');
   docker.faults.set(`/containers/${idOf('a')}/json`, 'hangs');
-  await expectLines([expect.stringContaining('down')]);
+  await eventually(() => expect(lines()).toContainEqual(expect.stringContaining('down')));
   expect([source.takeMemberStop(), source.takeMemberStop()]).toEqual([expected, false]);
 });
 
@@ -106,6 +109,7 @@ it.each<[string, Partial<MockContainer>, Partial<MockContainer>, string, string?
   await lineOf(web, { hostAddress });
   const expected = place === undefined ? [] : [expect.stringContaining(`cart, web can get the same port of ${place}.`)];
   expect(updates[0]).toMatchObject({ notes: expected, warnings: [] });
+  expect(source.confusableIds.length > 0).toBe(place !== undefined);
 });
 
 it('notes the port of a stopped container until it is removed', async () => {
@@ -298,6 +302,16 @@ describe('the status', () => {
     docker.faults.set(inspectionOfA, 'hangs');
     docker.emit('a', 'pause');
     await expectLines([up.replace(/up$/, 'down')]);
+  });
+
+  it('stays draining if its stop has no timeout', async () => {
+    await lineOf({ stopTimeout: -1 });
+    docker.emit('a', 'kill', { signal: '15' });
+    await expectLines([up.replace(/up$/, 'draining')]);
+    clock.advance(3_600_000);
+    docker.set('b');
+    docker.emit('b', 'start');
+    await expectLines([up.replace(/up$/, 'draining'), expect.stringMatching(/up$/)]);
   });
 
   it('ignores a reload, and is up again once the container survives its stop signal or restarts', async () => {

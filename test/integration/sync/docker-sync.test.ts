@@ -33,6 +33,7 @@ function startLink(engine: MockDocker = docker, name = 'one') {
   const running = new Link({
     config: registry({ kind: 'docker', url: engine.url }, name),
     client: own,
+    memberHost: 'rollcall',
     clock: cluster.clock,
     logger: { info: () => undefined, warn: () => undefined },
     takesOver: false,
@@ -71,14 +72,31 @@ it('names itself after the host, says why it skips a container, and is removed w
   await eventually(async () => expect((await cluster.cli('sync status')).stdout).toContain('docker.sock'));
   sync.interrupt();
   expect(await sync.exitCode).toBe(0);
-  expect((await client.discover({ service: 'web' })).instances).toMatchObject([{ status: 'draining' }]);
-  await docker.listen();
-  const next = cluster.startCli('sync --docker');
-  await expect.poll(async () => (await client.resolve('web')).endpoints).toHaveLength(1);
-  next.interrupt();
-  await next.exitCode;
-  docker.stop();
+  expect((await client.discover({ service: 'web' })).instances).toMatchObject([{ status: 'up' }]);
   expect(await cluster.must('sync remove docker-node-1 --docker')).toContain('removed 1 copy from docker-node-1');
+});
+
+it('at its stop, leaves an address to gateways alone if another service has its port, and restores it', async () => {
+  const id = 'aaaaaaaaaaaa';
+  docker.set(id, { names: { Aliases: [id] } });
+  docker.set('b', cart);
+  docker.set('c', { labels: { 'rollcall.service': 'stock' }, exposed: ['81/tcp'] });
+  const found = async () =>
+    (await client.discoverStream({ namespace: 'default' })).instances.map(
+      ({ endpoints, service, status }) => `${service} ${endpoints[0]?.address} ${status}`,
+    );
+  const sync = cluster.startCli('sync --docker');
+  await expect.poll(found).toHaveLength(3);
+  const before = await found();
+  sync.interrupt();
+  expect(await sync.exitCode).toBe(0);
+  expect(await found()).toEqual([
+    before[0]?.replace(/up$/, 'draining'),
+    before[1],
+    before[2]?.replace(/ (\S+) /, ` ${id}.$1.unconfirmed.invalid `),
+  ]);
+  startLink(docker, 'docker-node-1');
+  await expect.poll(found).toEqual(before);
 });
 
 it('names itself after its address, and leaves the published ports of running containers at its stop', async () => {
@@ -170,11 +188,12 @@ it('takes the lock at its start from a sync of its engine, whatever its host nam
   await expect.poll(async () => (await holder())?.fence).toBeGreaterThan(first?.fence ?? Infinity);
 });
 
-it('withdraws the containers when the member gets SIGTERM, and keeps following them meanwhile', async () => {
+it('withdraws shared ports when the member gets SIGTERM, and keeps following the containers meanwhile', async () => {
   for (const name of ['a', 'b', 'c']) docker.set(name);
-  docker.set('member', { labels: { 'rollcall.member': '' } });
+  docker.set('e', cart);
+  docker.set('member', { labels: { 'com.docker.compose.service': 'rollcall' } });
   const { writes } = startLink();
-  await expectInstances(['web/a@one', 'web/b@one', 'web/c@one']);
+  await expectInstances(['cart/e@one', 'web/a@one', 'web/b@one', 'web/c@one']);
   const statuses = async () => (await client.discover({ service: 'web' })).instances.map(({ status }) => status);
   docker.emit('member', 'kill', { signal: '15' });
   await expect.poll(statuses).toEqual(['draining', 'draining', 'draining']);
@@ -184,7 +203,7 @@ it('withdraws the containers when the member gets SIGTERM, and keeps following t
   docker.emit('a', 'die');
   docker.set('d', cart);
   docker.emit('d', 'start');
-  await expectInstances(['cart/d@one', 'web/b@one', 'web/c@one'], 200);
+  await expectInstances(['cart/d@one', 'cart/e@one', 'web/b@one', 'web/c@one'], 200);
   await expect.poll(statuses).toEqual(['up', 'draining']);
   expect(writes.mock.calls[0]).toEqual(['import', 0, 1]);
 });
@@ -208,8 +227,9 @@ it('does not wait for its own lock after it has lost the member for a while', as
 
 it('withdraws nothing at its stop if a successor has taken over', async () => {
   docker.set('a');
+  docker.set('b', cart);
   const old = cluster.startCli('sync --docker');
-  await expectInstances(['web/a@docker-node-1']);
+  await expectInstances(['cart/b@docker-node-1', 'web/a@docker-node-1']);
   startLink(docker, 'docker-node-1');
   await until(() => docker.heard.filter((path) => path === '/events').length === 2);
   old.interrupt();

@@ -10,6 +10,7 @@ export interface MockContainer {
   readonly health?: string;
   readonly exposed: readonly string[];
   readonly stopSignal?: string;
+  readonly stopTimeout?: number;
   readonly mode: string;
   /** The address in each network. */
   readonly networks: Readonly<Record<string, string>>;
@@ -131,6 +132,7 @@ function descriptionOf(Id: string, container: MockContainer): object {
       Labels: labels,
       ExposedPorts: Object.fromEntries(exposed.map((port) => [port, {}])),
       StopSignal: stopSignal,
+      StopTimeout: container.stopTimeout,
     },
     HostConfig: { NetworkMode: mode, PortBindings: { '80/tcp': [{ HostIp: '', HostPort: container.requested }] } },
     NetworkSettings: {

@@ -139,35 +139,43 @@ describe.skipIf(!isPossible)('docker.md', { timeout: timeoutMs }, () => {
     await expectCallable(2);
   });
 
-  it('names services that share a port', async () => {
+  it('names services that share a port, and leaves them to the gateway while the sync is stopped', async () => {
     await sandbox.outputOf(terminal(`docker run --detach --name till ${till}`));
     await expectSoon(terminal('rollcall sync status'), (text) =>
       expect(text).toContain('note: till, web can get the same port of the network shop_default'),
     );
+    const expectWithdrawn = (count: number): Promise<void> =>
+      expectSoon(terminal('rollcall resolve web'), (text) =>
+        expect(text.match(/\.unconfirmed\.invalid:8080$/gm) ?? []).toHaveLength(count),
+      );
+    const responses = await postDuring(sandbox, seven, async () => {
+      await sandbox.outputOf(terminal('docker compose stop sync'));
+      await expectWithdrawn(2);
+      await sandbox.outputOf(terminal('docker compose start sync'));
+      await expectWithdrawn(0);
+    });
+    console.log('stop and start of the sync, with a shared port', responses);
+    expect(Object.keys(responses.counts)).toEqual([served('1.2.0')]);
     await sandbox.outputOf(seven('docker rm --force till'));
   });
 
-  it('offers no address to any caller while the sync is stopped', async () => {
+  it.each(['sync', 'rollcall'])('loses no call at `docker compose restart %s`', async (service) => {
     const responses = await postDuring(sandbox, seven, async () => {
-      await sandbox.outputOf(terminal('docker compose stop sync'));
-      expect(await sandbox.outputOf(terminal('rollcall resolve web 2>&1 || :'))).not.toContain(':8080');
-      await sandbox.outputOf(terminal('docker compose start sync'));
+      await sandbox.slowOutputOf(terminal(`docker compose restart ${service}`, '1.2.0'));
+      await expectSoon(terminal('rollcall sync status'), (status) => expect(status).toMatch(/3 instances.*current/));
       await expectCallable(2);
     });
-    report('stop and start of the sync', responses);
+    console.log(`restart ${service}`, responses);
+    expect(Object.keys(responses.counts)).toEqual([served('1.2.0')]);
   });
 
-  it.each([
-    ['up --detach --wait --force-recreate', /deregistered.*\n.*draining/],
-    ['restart rollcall', /updated {2}.*\n.*draining/],
-  ])('withdraws the containers before the member stops: docker compose %s', async (command, history) => {
+  it('gives no call to another service while all containers are recreated', async () => {
     const responses = await postDuring(sandbox, seven, async () => {
-      await sandbox.slowOutputOf(terminal(`docker compose ${command}`, '1.2.0'));
+      await sandbox.slowOutputOf(terminal('docker compose up --detach --wait --force-recreate', '1.2.0'));
       await eventually(() => sandbox.outputOf(seven('curl --fail --silent http://127.0.0.1:7404/web/')));
       await expectCallable(2);
     });
-    report(command, responses);
-    expect(await sandbox.outputOf(terminal('rollcall history stock --limit 4'))).toMatch(history);
+    report('up --force-recreate', responses);
   });
 
   it('calls a container in a second network, also while the engine hangs', async () => {

@@ -14,8 +14,7 @@ export const containerWatchTimes = {
   resubscribeMs: 1_000,
 } as const;
 
-/** Marks the container of a `rollcall dev --listen`, which still serves for a moment after SIGTERM. */
-const memberLabel = 'rollcall.member';
+const composeServiceLabel = 'com.docker.compose.service';
 const projectLabel = 'com.docker.compose.project';
 
 const changes = /^(?:start|restart|die|stop|destroy|remove|pause|unpause|rename|health_status|connect|disconnect)\b/;
@@ -26,7 +25,9 @@ export interface ContainerWatchOptions {
   readonly stopSignals: StopSignals;
   /** The container of this process. */
   readonly ownId: string | undefined;
-  /** Called when the member of this project gets SIGTERM. */
+  /** As in `Remote`. */
+  readonly memberHost: string | undefined;
+  /** Called when the container of that name gets SIGTERM. A `rollcall dev --listen` still serves for a moment. */
   readonly onMemberStop: () => void;
   readonly signal: AbortSignal;
 }
@@ -122,14 +123,18 @@ export class ContainerWatch {
       else this.containers.set(id, withoutNetwork(known, Attributes['name']));
       this.#changed();
     }
+    if (Action === 'destroy') this.#options.stopSignals.forget(id);
     if (!changes.test(Action)) return;
     const isLabelled = Type === 'container' && serviceLabel in Attributes;
     if (known !== undefined || isLabelled || this.#inspections.has(id)) this.#inBackground(this.#inspect(id));
   }
 
   #isMember(labels: Readonly<Record<string, string>>): boolean {
-    const own = this.containers.get(this.#options.ownId ?? '')?.Config.Labels ?? labels;
-    return memberLabel in labels && labels[projectLabel] === own[projectLabel] && labels[oneOffLabel] !== 'True';
+    const { memberHost, ownId = '' } = this.#options;
+    if (memberHost === undefined || labels[oneOffLabel] === 'True') return false;
+    const own = this.containers.get(ownId)?.Config.Labels ?? labels;
+    const isService = labels[composeServiceLabel] === memberHost && labels[projectLabel] === own[projectLabel];
+    return isService || labels['name'] === memberHost;
   }
 
   #inspect(id: string): Promise<void> {

@@ -5,13 +5,14 @@ import { recordOf } from './container-records.ts';
 import { ContainerWatch } from './container-watch.ts';
 import { DockerApi, serviceLabel, shortId } from './docker-api.ts';
 import { ownContainerIds } from './own-container.ts';
-import { sharedPortNotes } from './shared-ports.ts';
+import { sharedPorts } from './shared-ports.ts';
 import { StopSignals } from './stop-signals.ts';
 
 /** The labelled containers of one engine. A host has few, so each update is a whole list. */
 export class DockerSource implements Source {
   readonly staysOpen = true;
   readonly reusesAddresses = true;
+  confusableIds: readonly string[] = [];
   readonly #remote: Remote;
   readonly #ownIds: () => Promise<readonly string[]>;
   readonly #api: DockerApi;
@@ -35,7 +36,8 @@ export class DockerSource implements Source {
         clock: this.#remote.clock,
         stopSignals: this.#stopSignals,
         ownId,
-        onMemberStop: () => (this.#isMemberStopping = true),
+        memberHost: this.#remote.memberHost,
+        onMemberStop: () => (this.#isMemberStopping = this.confusableIds.length > 0),
         signal,
       });
       for (;;) {
@@ -68,7 +70,8 @@ export class DockerSource implements Source {
     const context = { containers, own: containers.get(ownId ?? ''), hostAddress, name, network };
     const labelled = [...containers.values()].filter(({ Config }) => serviceLabel in Config.Labels);
     const services = byService(labelled.map((each) => recordOf(each, this.#stopSignals.has(each), context)));
-    const notes = sharedPortNotes(services, inspected, hostAddress);
+    const { ids, notes } = sharedPorts(services, inspected, hostAddress);
+    this.confusableIds = ids;
     const warnings = [...failures].map(([id, problem]) => `the container ${shortId(id)} is left out: ${problem}`);
     if (services.size + failures.size === 0) warnings.push(`no running container has the label ${serviceLabel}`);
     return { kind: 'list', services, warnings, notes };

@@ -18,12 +18,18 @@ interface Claim {
 const randomPorts = '32768-60999';
 const namedServicesMax = 3;
 
-/** One note for each group of services in which one can get the registered address of another. */
-export function sharedPortNotes(
+export interface SharedPorts {
+  /** The ids of the records whose registered address and port another service can get. */
+  readonly ids: readonly string[];
+  /** One for each group of such services. */
+  readonly notes: readonly string[];
+}
+
+export function sharedPorts(
   services: ReadonlyMap<string, readonly SourceRecord[]>,
   containers: ReadonlyMap<string, Container>,
   hostAddress: string,
-): readonly string[] {
+): SharedPorts {
   const all = [...containers.values()];
   const claims = all.flatMap((each) => claimsOf(each, containers.get(networkOwnerOf(each) ?? '') ?? each, hostAddress));
   const networks = new Map(
@@ -33,19 +39,24 @@ export function sharedPortNotes(
       ),
     ),
   );
-  const notes = new Set<string>();
+  const [ids, notes] = [new Set<string>(), new Set<string>()];
   for (const [service, records] of services) {
     // A sidecar has the same addresses, but cannot take a port that is in use there.
     const owners = new Set(claims.filter((each) => each.service === service).map(({ owner }) => owner));
     const others = claims.filter(({ owner }) => !owners.has(owner));
-    for (const { address, port } of records.flatMap((each) => ('endpoints' in each ? each.endpoints : []))) {
+    const endpoints = records.flatMap((each) =>
+      'endpoints' in each ? each.endpoints.map((one) => ({ ...one, id: each.id })) : [],
+    );
+    for (const { address, id, port } of endpoints) {
       const place = networks.get(address) ?? address;
       const sharing = others.filter((each) => each.place === place && each.first <= port && port <= each.last);
       const names = [...new Set([service, ...sharing.map((each) => each.service)])].sort();
-      if (names.length > 1) notes.add(noteOf(names, place));
+      if (names.length === 1) continue;
+      ids.add(id);
+      notes.add(noteOf(names, place));
     }
   }
-  return [...notes];
+  return { ids: [...ids], notes: [...notes] };
 }
 
 /** @param owner The container whose network it uses. */

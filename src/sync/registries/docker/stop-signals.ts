@@ -21,8 +21,14 @@ export class StopSignals {
     if (![numberOf('KILL'), numberOf(String(Config.StopSignal || 'TERM'))].includes(numberOf(signal))) return;
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { untilMs }] of this.#signalled) if (untilMs <= nowMs) this.#signalled.delete(id);
-    const timeoutMs = Math.max(Config.StopTimeout ?? 0, defaultStopSeconds) * 1_000;
+    const seconds = Config.StopTimeout ?? 0;
+    // With a negative timeout, Docker waits without end.
+    const timeoutMs = seconds < 0 ? Infinity : Math.max(seconds, defaultStopSeconds) * 1_000;
     this.#signalled.set(Id, { startedAt: State.StartedAt, untilMs: nowMs + timeoutMs + marginMs });
+  }
+
+  forget(id: string): void {
+    this.#signalled.delete(id);
   }
 
   /** False again once the container has restarted, or has survived its stop timeout. */

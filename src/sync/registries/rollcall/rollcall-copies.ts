@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkAddress, checkService } from '../../../domain/limits/field-checks.ts';
+import { containerIn, unconfirmedHost, unconfirmedIn } from '../../../domain/instances/container-endpoint.ts';
 import { originKey, syncKey } from '../../../domain/instances/copy-marks.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { placedId } from '../../../domain/instances/placed-id.ts';
@@ -19,7 +20,7 @@ export interface Naming {
 }
 
 export function copyInRollcall(original: Original, { from, name, service }: Naming): Copy | Unusable {
-  const id = idOf(original.id, name);
+  const id = copyIdOf(original.id, name);
   const consul = consulText(original, service);
   const endpoints = endpointsOf(original.endpoints, consul === '' ? 1 : 0);
   if (endpoints.length === 0) return uncopyable(id, 'it has no port');
@@ -59,7 +60,16 @@ export function copyOfInstance(instance: Fields): Copy {
   return { service, id, isCallable: status === 'up', content };
 }
 
-function idOf(id: string, name: string): string {
+/** The change that keeps all callers from a container, except gateways that can confirm its address. */
+export function withdrawal({ endpoints: [endpoint] }: Instance): Partial<Pick<InstanceInput, 'endpoints' | 'status'>> {
+  const container = containerIn(endpoint?.name ?? '');
+  // A certificate may be for the address.
+  if (endpoint === undefined || container === undefined || endpoint.protocol === 'https') return { status: 'draining' };
+  const { address } = unconfirmedIn(endpoint.address) ?? endpoint;
+  return { endpoints: [{ ...endpoint, address: unconfirmedHost(container, address) }] };
+}
+
+export function copyIdOf(id: string, name: string): string {
   const whole = placedId(id, name);
   if (whole.length <= apiLimits.idBytesMax) return whole;
   return `${whole.slice(0, 128)}~${createHash('sha256').update(id).digest('hex').slice(0, 32)}@${name}`;

@@ -15,7 +15,7 @@ import {
   type Unusable,
 } from '../../connector.ts';
 import { copyLeaseOf } from '../../copy-lease.ts';
-import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
+import { copyIdOf, copyInRollcall, copyOfInstance, withdrawal } from './rollcall-copies.ts';
 
 const readMsMax = 120_000;
 /** In UTF-16 code units. Each takes up to three bytes, and the request limit is 1 MiB. */
@@ -125,14 +125,20 @@ export class RollcallTarget implements Target {
     return changeEach(copies, deregister, reasonOf);
   }
 
-  /** Takes the calls from all copies. The next sync sees that they differ from their originals. */
-  async drainAll(): Promise<void> {
-    const drains = (await this.#instances()).map(({ id, incarnation, namespace, service }) =>
-      this.#client.setStatus({ namespace, service, id, incarnation, status: 'draining' }),
-    );
+  /**
+   * Takes the calls from the copies of these originals, except those of gateways that can confirm the address. The next
+   * sync sees that they differ from their originals.
+   */
+  async withdraw(originalIds: readonly string[]): Promise<void> {
+    const ids = new Set(originalIds.map((id) => copyIdOf(id, this.#name)));
+    const copies = (await this.#instances()).filter(({ id }) => ids.has(id));
+    const changes = copies.map((copy) => {
+      const instance = { ...this.#instanceOf(copyOfInstance(copy)), ...withdrawal(copy) };
+      return this.#client.update({ instance, incarnation: copy.incarnation });
+    });
     // One that fails must not keep the others callable.
-    await Promise.allSettled(drains);
-    await Promise.all(drains);
+    await Promise.allSettled(changes);
+    await Promise.all(changes);
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
