@@ -49,7 +49,7 @@ export async function reconcile(
     checkReadable(job, context, plan);
     checkUnblocked(plan.steps);
     if (!isDiff) checkPruned(plan.steps);
-    return plan.steps.some((step) => isChange(step) || step.isDrift) ? exitCodes.different : exitCodes.ok;
+    return plan.steps.some((step) => isChange(step) || (isDiff && step.isDrift)) ? exitCodes.different : exitCodes.ok;
   }
   await checkMayWrite(job, plan);
   const lock = await lockSource(job, context, flags.source);
@@ -176,7 +176,7 @@ function checkReadable({ source }: Job, { output }: CliContext, { isIncomplete, 
 
 /** A pipeline must learn that a removed role, for example, still works. */
 function checkPruned(steps: readonly Step[]): void {
-  const kept = steps.filter(({ isDrift }) => isDrift);
+  const kept = steps.filter(({ isDrift, isForbidden }) => isDrift && !isForbidden);
   const [first] = kept;
   if (first === undefined) return;
   const message = `--prune has kept ${counted(kept.length, 'object')} that the files do not declare`;

@@ -15,6 +15,8 @@ export interface Step extends Comparison {
   readonly interimDigest: string | undefined;
   /** A dropped object is kept, although it still belongs to the source. */
   readonly isDrift: boolean;
+  /** It is another identity's, and beyond the caller's reach. Another team must not be able to fail the caller's runs. */
+  readonly isForbidden: boolean;
 }
 
 export interface Ownership {
@@ -32,7 +34,7 @@ export interface Ownership {
   readonly force: boolean;
 }
 
-type Decision = Pick<Step, 'outcome'> & Partial<Pick<Step, 'note' | 'digest' | 'isDrift'>>;
+type Decision = Pick<Step, 'outcome'> & Partial<Pick<Step, 'note' | 'digest' | 'isDrift' | 'isForbidden'>>;
 
 const partialNote = (kind: Comparison['kind']): string =>
   `you may not see ${kind === 'setting' ? 'its secret value' : 'the headers of its checks'}, so the real run may differ`;
@@ -46,7 +48,7 @@ export function stepOf(comparison: Comparison, ownership: Ownership): Step {
   const record = ownership.own.get(objectText(comparison));
   const others = ownership.others.get(objectText(comparison)) ?? [];
   const decision = (place === undefined ? ofDropped : ofDeclared)(comparison, record, others, ownership);
-  const { digest, isDrift = false, note = '', outcome } = decision;
+  const { digest, isDrift = false, isForbidden = false, note = '', outcome } = decision;
   const isKnown = present !== undefined && hasApplied(record, comparison);
   const interim = isChange(decision) ? digest && (isKnown ? `${digest} ${present.digest}` : digest) : digest;
   const isNew = kind !== 'enforcement' && digest !== (record?.digest ?? '');
@@ -54,6 +56,7 @@ export function stepOf(comparison: Comparison, ownership: Ownership): Step {
     outcome,
     note: isPartial && outcome !== 'unchanged' ? [note, partialNote(kind)].filter(Boolean).join('; ') : note,
     isDrift,
+    isForbidden,
     digest: isNew ? digest : undefined,
     // The record of a removal stays until the object is gone.
     interimDigest: isNew && outcome !== 'removed' ? interim : undefined,
@@ -116,7 +119,7 @@ function ofDropped(
   const isForbidden = forbidden.has(objectText(comparison));
   if (present === undefined) return isForbidden ? { outcome: 'unchanged' } : { outcome: 'unchanged', digest: '' };
   if (isForbidden) {
-    return { outcome: 'kept', note: `${author} has applied it, and you may not change it`, isDrift: true };
+    return { outcome: 'kept', note: `${author} has applied it, and you may not change it`, isDrift: true, isForbidden };
   }
   // Two teams may have chosen the same name for their sources. And a rule for callers may since have put a TLS policy
   // beyond the reach of the record's author.

@@ -18,7 +18,7 @@ function open(level = 9) {
   const search = async (request: rollcall.v1.SearchInstancesRequest.$Properties) =>
     api.inventory.searchInstances(parseSearchInstances(v1.SearchInstancesRequest.encode(request).finish()), caller);
   const drain = async (host: string) =>
-    api.drain(parseDrain(v1.DrainRequest.encode({ service: 'web', selector: { host } }).finish()), caller);
+    api.drain(parseDrain(v1.DrainRequest.encode({ service: 'web', selector: { host }, force: true }).finish()), caller);
   return { double, drain, hosts, search };
 }
 

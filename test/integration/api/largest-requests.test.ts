@@ -121,7 +121,7 @@ const requests: Readonly<Record<string, Uint8Array>> = {
   Deregister: v1.DeregisterRequest.encode({ key, incarnation: number, ...cause }).finish(),
   GrantLease: v1.GrantLeaseRequest.encode({ ttlMs: 86_400_000, requestId: cause.requestId }).finish(),
   RevokeLease: v1.RevokeLeaseRequest.encode({ leaseId: number, ...cause }).finish(),
-  Drain: v1.DrainRequest.encode({ ...place, selector, reason: longest, ttlMs: 31_536_000_000 }).finish(),
+  Drain: v1.DrainRequest.encode({ ...place, selector, reason: longest, ttlMs: 31_536_000_000, force: true }).finish(),
   Undrain: v1.UndrainRequest.encode({ ...place, selector, reason: longest }).finish(),
   ConfigPut: v1.PutConfigRequest.encode({
     ...configKey,

@@ -142,7 +142,8 @@ const writes: readonly [what: string, field: string, write: (double: Double) => 
   [
     'Drain',
     'service',
-    ({ api }) => api.drain(parseDrain(v1.DrainRequest.encode({ service, selector: { all: true } }).finish()), caller),
+    ({ api }) =>
+      api.drain(parseDrain(v1.DrainRequest.encode({ service, selector: { all: true }, force: true }).finish()), caller),
   ],
   [
     'Undrain',

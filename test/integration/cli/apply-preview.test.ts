@@ -152,8 +152,12 @@ it('previews what the real run does, and accepts each dump', async () => {
       const claimed = Object.entries(done).filter(([, outcome]) => outcome !== 'blocked' && outcome !== 'kept');
       expect(Object.fromEntries(claimed)).toEqual(Object.fromEntries(changed));
       expect(outcomesOf(listedBy(diff))).toEqual(done);
-      if (real.exitCode !== 4) expect(real.exitCode).toBe(Object.values(done).includes('blocked') ? 6 : 0);
-      if (real.exitCode !== 0 || changed.length > 0) expect(diff.exitCode).toBe(real.exitCode || 9);
+      const isBlocked = Object.values(done).includes('blocked');
+      const staysOwn = /can prune it|since the last apply|mode|xDS|would/;
+      const isUnpruned = listedBy(real).some(({ note, outcome }) => outcome === 'kept' && staysOwn.test(note));
+      if (real.exitCode !== 4) expect(real.exitCode).toBe(isBlocked || isUnpruned ? 6 : 0);
+      if (real.exitCode !== 0 || changed.length > 0)
+        expect(diff.exitCode).toBe(real.exitCode === 4 ? 4 : isBlocked ? 6 : 9);
       // A reviewer cannot know who will run it, so it names the identity on which a removal depends.
       const isForAnother = (note: string): boolean => note.startsWith('if token:') && !note.includes(last.who);
       const foreseen = listedBy(review).map((each) => (isForAnother(each.note) ? { ...each, outcome: 'kept' } : each));
@@ -357,9 +361,10 @@ it('warns of a route to a version that neither runs nor is declared', async () =
   const apply = `apply -f - -n typo ${pruning}`;
   expect((await run(apply, 'merge', web(['v1', 'v2'], 'v1: 90, v2: 10'))).stderr).not.toContain('warning');
   for (const line of [`${apply} --diff`, apply]) {
-    expect((await run(line, 'merge', web(['v1', 'v2'], 'V2: 0'))).stderr).toContain(
+    expect((await run(line, 'merge', web(['v1', 'v2'], 'V2: 0'))).stderr).toContain('the change omits v2');
+    expect((await run(line, 'merge', web(['v1', 'v2'], 'V2: 0, v2: 5'))).stderr).toContain(
       'warning: route typo/web: no instance has the version V2; did you mean v2?\n' +
-        'shares that have changed: v1 from 90% to 50%, v2 from 10% to 50%\n',
+        'shares that have changed: v2 from 10% to 5%, v1 from 90% to 95%\n',
     );
   }
 });

@@ -243,7 +243,9 @@ describe('rollcall drain', () => {
     await draining(0);
     const none = await cli('drain', 'web', '--id', 'web-1', '--undo');
     expect([none.exitCode, none.stdout]).toEqual([exitCodes.ok, '']);
-    expect(none.stderr).toBe('there was no drain of web/web-1; nothing changed\nwarning: web has no instance\n');
+    expect(none.stderr).toBe(
+      'there was no drain of web/web-1; nothing changed\nwarning: no instance of web matches --id web-1\n',
+    );
   });
 
   it.each([

@@ -33,7 +33,7 @@ it('reads a name of two parts as an instance if it can mean nothing else', async
   expect(await own.must('deregister web/a')).toContain('deregistered default/web/a');
   expect(await own.must('history web/a')).toContain('deregistered');
   expect((await own.cli('history web/a')).stderr).toContain('this is the instance default/web/a');
-  await own.must('drain web --id next');
+  await own.must('drain web --id next --force');
   expect(await own.must('drain web/next --undo')).toContain('ended the drain');
   expect((await own.cli('deregister web/b -n other')).stderr).toContain('nothing changed in namespace other');
 
@@ -54,7 +54,7 @@ it('reads a name of two parts as an instance if it can mean nothing else', async
 });
 
 it('prints names that mean the same when they are typed again', async () => {
-  expect(await run('drain shop/web/next')).toContain('drained shop/web/next:');
+  expect(await run('drain shop/web/next --force')).toContain('drained shop/web/next:');
   expect(await run('drain shop/web/next --undo')).toContain('the drain of shop/web/next:');
   expect(await cells('hosts 127.0.0.1 -n shop')).toEqual(expect.arrayContaining(['default/web a', 'shop/web b']));
 });

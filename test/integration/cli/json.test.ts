@@ -139,7 +139,9 @@ describe('JSON output', () => {
     expect(await printed('rollcall.resolve.v1', 'resolve', 'call')).toMatchObject({ registered: 2 });
     const drain = await printed('rollcall.drain.v1', 'drain', 'call', '--id', 'b', '--reason', 'x', '--wait', '30s');
     expect(drain).toMatchObject({ selector: { id: 'b' }, instances: 1, acknowledged: true, behind: [] });
-    expect(await printed('rollcall.drain.v1', 'drain', 'call', '--version', '2')).toMatchObject({ acknowledged: null });
+    expect(await printed('rollcall.drain.v1', 'drain', 'call', '--version', '2', '--force')).toMatchObject({
+      acknowledged: null,
+    });
     expect(await printed('rollcall.explain.v1', 'explain', 'call')).toMatchObject({
       instances: [
         { instance: { id: 'a', check: { kind: 'http', path: '/healthz' } }, lease: null },

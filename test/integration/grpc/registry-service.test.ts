@@ -38,7 +38,8 @@ describe('the unary methods', () => {
   it("passes the caller's origin to the registry", async () => {
     await client.registry('Register', registerBytes('origin'));
     const caller = harness.registry.callers.at(-1);
-    expect({ ...caller, address: caller?.address?.() }).toEqual({
+    expect({ ...caller, address: caller?.address?.(), authority: caller?.authority?.() }).toEqual({
+      authority: expect.stringMatching(/^127\.0\.0\.1:\d+$/),
       actor: 'anonymous',
       origin: expect.stringMatching(/^127\.0\.0\.1:\d+$/),
       // The member of this test listens on loopback alone.

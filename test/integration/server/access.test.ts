@@ -153,7 +153,7 @@ describe('a caller with permissions on some services', () => {
   it('sees only these in hosts, search results and drains', async () => {
     const other = clientOf('other');
     const selector = { id: 'absent' };
-    for (const namespace of ['default', 'other']) await admin.drain('web', { namespace, selector });
+    for (const namespace of ['default', 'other']) await admin.drain('web', { namespace, selector, force: true });
     const own = [{ namespace: 'other', service: 'web' }];
     expect((await other.listDrains()).drains).toMatchObject(own);
     expect(await other.searchInstances({ text: 'a' })).toMatchObject({ services: own, instances: own });

@@ -30,7 +30,7 @@ it('an instance is callable while its port accepts connections', async () => {
   const port = await listen(stopped);
   await register('kept', await listen(newServer()));
   await register('stopped', port);
-  await reported('stopped', ({ checks }) => checks.length === 1);
+  for (const id of ['kept', 'stopped']) await reported(id, ({ instance }) => instance.callable);
   stopped.close();
   await reported('stopped', ({ instance }) => !instance.callable);
   const resolved = await client.resolve(service);
@@ -43,5 +43,5 @@ it('members do not check their own ports, and say so', async () => {
   await register('member', cluster.member().client);
   const { checks, instance } = await reported('member', (report) => report.checks.length > 0);
   expect(checks[0]).toMatchObject({ refused: 'port of a member' });
-  expect(instance.callable).toBe(true);
+  expect(instance).toMatchObject({ callable: false, condition: { failure: 'pending' } });
 });

@@ -138,7 +138,8 @@ it.each([
 
 it('does not prune the objects of a team that has chosen the same name', async () => {
   await cluster.must(`apply -f - --source main --prune ${as.bank}`, 'namespace: bank\nsettings: { mine: 1 }');
-  const stdout = await cluster.must('apply -f - --source main --prune', 'settings: { platform: 1 }');
+  const { exitCode, stdout } = await cluster.cli('apply -f - --source main --prune', 'settings: { platform: 1 }');
+  expect(exitCode).toBe(6);
   expect(stdout).toContain('kept     setting bank/mine: token:bank has applied it');
   expect((await client.config.get('mine', { namespace: 'bank' })).entry?.text).toBe('1');
 });

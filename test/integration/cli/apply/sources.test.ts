@@ -85,7 +85,9 @@ it('prunes only what the source has applied, as it has applied it', async () => 
   for (const line of ['set manual 1', 'set edited 2', 'set secret 1 --secret', 'delete gone'])
     await cluster.must(`config ${line} --namespace prune`);
   await cluster.must('register db --id a --ttl 1h --endpoint m=tcp://127.0.0.1:1 --namespace prune');
-  const stdout = await cluster.must(`apply -f - ${pruning('prune')}`, base);
+  const { exitCode, stderr, stdout } = await apply(base, pruning('prune'));
+  expect([exitCode, stderr]).toEqual([6, expect.stringContaining('next: setting prune/edited: it has changed')]);
+  expect(await apply(base, pruning('prune'))).toMatchObject({ exitCode: 6 });
   expect(stdout.match(/^\w+ +\w+ [\w/]+/gm)?.sort()).toEqual([
     'kept     instance prune/db/a',
     'kept     setting prune/edited',
@@ -177,7 +179,8 @@ it('prunes a rule for callers only in the mode open', async () => {
   const rule = (mode: string): string =>
     `${base}\npolicies: [{ service: pay, callers: { mode: ${mode}, allow: [web] } }]`;
   await cluster.must(`apply -f - ${pruning('rule')}`, rule('enforce'));
-  expect(await cluster.must(`apply -f - ${pruning('rule')} --force`, base)).toContain('its mode is enforce');
+  const kept = await apply(base, `${pruning('rule')} --force`);
+  expect([kept.exitCode, kept.stdout]).toEqual([6, expect.stringContaining('its mode is enforce')]);
   const risky = await apply(rule('open'), pruning('rule'));
   expect([risky.exitCode, risky.stdout]).toEqual([6, expect.stringContaining('set the mode report first')]);
   await cluster.must(`apply -f - ${pruning('rule')} --force`, rule('open'));
