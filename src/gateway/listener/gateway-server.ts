@@ -224,12 +224,12 @@ export class GatewayServer {
     const { acceptsOtherSites, allowedOrigins, callers, pseudonym } = this.#options;
     if (isLoop(headers, pseudonym)) throw new Problem(508, 'the call has come through this gateway before');
     const token = headers[tokenHeader];
+    const caller = callers.callerWith(typeof token === 'string' ? token : undefined);
     if (!acceptsOtherSites && token === undefined && isFromOtherSite(headers, allowedOrigins))
       throw new Problem(
         403,
         "pages of other sites may not call; use localhost, or add the page's origin to `allowedOrigins` in the gateway's configuration",
       );
-    const caller = callers.callerWith(typeof token === 'string' ? token : undefined);
     caller.gate.pass(`caller ${caller.name}`);
     return caller;
   }
