@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { ResolvedEndpoint } from '../client/types.ts';
-import type { Network } from '../daemon/net/targets.ts';
+import { isWithin, type Network } from '../daemon/net/targets.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
 import { type Headers, headersOf, type RawHeaders, withSingletons } from './header-fields.ts';
 import { shownAddress } from './container-addresses.ts';
@@ -86,6 +86,8 @@ export function headersFor(
   if (traceparent !== headers['traceparent']) Object.assign(headers, { traceparent }, tracestate && { tracestate });
   const { remoteAddress = '' } = request.socket;
   const outside = externalUrlOf(request.headers, remoteAddress, trustedProxies);
+  // Many frameworks prefer it to the X-Forwarded headers.
+  if (!isWithin(remoteAddress, trustedProxies)) delete headers['forwarded'];
   const outsideHost = outside.host ?? request.headers.host;
   headers['host'] = ownHost || formatHostPort({ host: shownAddress(address), port });
   headers['via'] = via === undefined ? `1.1 ${pseudonym}` : `${via}, 1.1 ${pseudonym}`;
@@ -100,6 +102,7 @@ export function headersFor(
 export function trailersFor({ rawTrailers }: IncomingMessage): Headers {
   const trailers = without(notForwarded, rawTrailers);
   delete trailers['content-length'];
+  delete trailers['forwarded'];
   return trailers;
 }
 

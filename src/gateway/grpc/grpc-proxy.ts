@@ -1,7 +1,7 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
-import type { Network } from '../../daemon/net/targets.ts';
+import { isWithin, type Network } from '../../daemon/net/targets.ts';
 import type { CallRecord } from '../telemetry/call-record.ts';
 import type { GatewayServer } from '../listener/gateway-server.ts';
 import { type GrpcResponse, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
@@ -96,6 +96,7 @@ export class GrpcProxy {
     // Services use it to tell whether the caller understands trailers.
     for (const name of hopByHop) if (name !== 'te') delete metadata[name];
     const peer = session?.socket.remoteAddress;
+    if (!isWithin(peer ?? '', this.#options.trustedProxies)) delete metadata['forwarded'];
     for (const [part, value] of Object.entries(externalUrlOf(headers, peer ?? '', this.#options.trustedProxies))) {
       if (typeof value === 'string') metadata[`x-forwarded-${part}`] = value;
     }

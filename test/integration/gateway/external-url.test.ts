@@ -32,7 +32,7 @@ describe('an instance behind a proxy and the gateway', () => {
       'x-forwarded-prefix': '/api/greeter',
     });
     const forwarded = 'for=192.0.2.1;Proto=https;host="shop.test", for=10.0.0.1;proto=http';
-    expect(await seen({ forwarded }, { trustedProxies: twoProxies })).toMatchObject(expected);
+    expect(await seen({ forwarded }, { trustedProxies: twoProxies })).toMatchObject({ ...expected, forwarded });
   });
 
   it.each([
@@ -53,7 +53,9 @@ describe('an instance behind a proxy and the gateway', () => {
     const response = await fetch(`http://127.0.0.1:${port}/greeter/`, {
       headers: { ...outside, forwarded: 'proto=https' },
     });
-    expect(await response.json()).toMatchObject({
+    const received: unknown = await response.json();
+    expect(received).not.toHaveProperty('forwarded');
+    expect(received).toMatchObject({
       'x-forwarded-proto': 'http',
       'x-forwarded-host': `127.0.0.1:${port}`,
       'x-forwarded-prefix': '/greeter',
