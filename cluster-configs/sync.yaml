@@ -17,7 +17,8 @@ registries:
     # The part of the registry: a datacenter of Consul, a namespace of Kubernetes, NAMESPACE/GROUP of Nacos, the path
     # above the services in ZooKeeper, the prefix of the keys in etcd. Empty: the registry's usual one. Default: ""
     scope: ""
-    # The namespace of the services in Rollcall. Default: default
+    # The namespace of the services in Rollcall. Required if another scope of this kind is imported into `default`.
+    # Default: default
     namespace: default
 
     # Services to copy from there to Rollcall, by their names there. A name may end in "*". Default: []

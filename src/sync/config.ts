@@ -96,8 +96,6 @@ export interface RegistryConfig extends CheckedRegistry {
   readonly name: string;
   /** For proxies, and for the connection to Kubernetes. */
   readonly environment: Environment;
-  /** Likely mistakes in the configuration of the import. */
-  readonly warnings: readonly string[];
 }
 
 export interface SyncConfig {
@@ -129,6 +127,11 @@ export function syncConfigOf(
         mistakesIn(name, each, environment).map(([key, what]) => ({ path: ['registries', name, ...key], text: what })),
       )
     : problemsOf(parsed.error, document, syncSchema);
+  for (const [name, each] of entries) {
+    const isNamed = (raw as z.input<typeof syncSchema>).registries[name]?.namespace !== undefined;
+    const mistake = isNamed ? undefined : mergedScopes(each, entries);
+    if (mistake !== undefined) problems.push({ path: ['registries', name, 'namespace'], text: mistake });
+  }
   if (parsed.success && (entries.length === 0 || entries.length > registriesMax)) {
     problems.push({ path: ['registries'], text: `has ${entries.length} entries; name 1 to ${registriesMax}` });
   }
@@ -137,13 +140,11 @@ export function syncConfigOf(
   }
   // Paths are relative to the configuration file, so that the whole folder can be moved.
   const folder = dirname(resolve(workingDirectory, path));
-  const written = (raw as z.input<typeof syncSchema>).registries;
   const registries = entries.map(([name, each]) => {
     const files = (['tokenFile', 'passwordFile', 'ca', 'certificate', 'key', 'kubeconfig'] as const)
       .filter((key) => each[key] !== '')
       .map((key) => [key, resolve(folder, expandPath(each[key], environment))] as const);
-    const warnings = written[name]?.namespace === undefined ? mergedScopes(each, entries) : [];
-    return { ...completed({ ...each, ...Object.fromEntries(files) }, environment), name, environment, warnings };
+    return { ...completed({ ...each, ...Object.fromEntries(files) }, environment), name, environment };
   });
   return { metrics: parsed.data.metrics, registries };
 }
@@ -162,9 +163,7 @@ export function givenRegistry(
   const [issue] = parsed.error?.issues ?? [];
   if (!parsed.success) return { key: String(issue?.path[0]), mistake: issue?.message ?? '' };
   const [[[key = ''], mistake] = [[], undefined]] = mistakesIn(name, parsed.data, environment);
-  return mistake === undefined
-    ? { ...completed(parsed.data, environment), name, environment, warnings: [] }
-    : { key, mistake };
+  return mistake === undefined ? { ...completed(parsed.data, environment), name, environment } : { key, mistake };
 }
 
 /** Docker gives the address of a removed container to the next one, so its removals never wait. */
@@ -306,15 +305,15 @@ export function ensembleIn(url: string): {
 }
 
 /** Two scopes are often two environments, whose services of one name must not share their calls. */
-function mergedScopes(own: CheckedRegistry, all: readonly (readonly [string, CheckedRegistry])[]): readonly string[] {
+function mergedScopes(own: CheckedRegistry, all: readonly (readonly [string, CheckedRegistry])[]): string | undefined {
   const scopeOf = (each: CheckedRegistry): string =>
     JSON.stringify([each.scope, each.context, each.consulNamespace, each.partition]);
   const others = all
     .filter(([, each]) => each.kind === own.kind && each.namespace === own.namespace && each.import.length > 0)
     .flatMap(([name, each]) => (scopeOf(each) === scopeOf(own) ? [] : name));
-  if (own.import.length === 0 || others.length === 0) return [];
-  return [
-    `the namespace ${own.namespace} also gets another scope, from ${others.join(', ')}, so services of one name ` +
-      'share their calls; give each registry a `namespace`, the same one if this is intended',
-  ];
+  if (own.import.length === 0 || others.length === 0) return undefined;
+  return (
+    `is missing, and ${others.join(', ')} imports another scope into ${own.namespace}, so services of one name ` +
+    'would share their calls; give each registry a `namespace`, the same one if this is intended'
+  );
 }

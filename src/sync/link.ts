@@ -134,7 +134,7 @@ export class Link {
         clock,
         waitMs: config.removalWait,
         drainDelayMs: config.drainDelay ?? syncDirection.target.drainDelayMs ?? 0,
-        warnings: () => [...(direction === 'import' ? config.warnings : []), ...byDirection.http.warnings],
+        warnings: () => byDirection.http.warnings,
         owner: direction === 'export' ? owner : new Owner(header.clusterId, false),
         before: former,
         onMemberStop: hasNetworkAddresses(config) ? onMemberStop : undefined,

@@ -23,7 +23,7 @@ export interface MirrorOptions extends SyncDirection {
   readonly waitMs: number;
   /** How long the target's callers may still use a withdrawn copy. */
   readonly drainDelayMs: number;
-  /** Warnings about the configuration and the connection. */
+  /** Warnings about the connection. */
   readonly warnings: () => readonly string[];
   readonly owner: Owner;
   /** The status written by the previous process. */

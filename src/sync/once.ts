@@ -40,7 +40,7 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
   return withDirections(options, async (directions, owner, signal) => {
     const { names, source, target }: SyncDirection = directions[direction];
     const differences = new Differences(names, target);
-    const warnings = direction === 'import' ? [...options.config.warnings] : [];
+    const warnings: string[] = [];
     for await (const list of source.follow(signal)) {
       differences.take(list);
       warnings.push(...(list.warnings?.length ? list.warnings : differences.notFound));

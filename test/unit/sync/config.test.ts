@@ -25,15 +25,16 @@ it('paths are relative to the configuration file', () => {
 });
 
 it.each([
-  ['scope: prod', 'scope: staging', [1, 1]],
-  ['context: prod', 'context: staging', [1, 1]],
-  ['scope: prod', 'scope: prod', [0, 0]],
-  ['scope: prod', 'scope: staging, namespace: staging', [0, 0]],
-  ['scope: a, namespace: default', 'scope: b, namespace: default', [0, 0]],
-])('imports from {%s} and {%s} get %j warnings of merged scopes', (a, b, counts) => {
+  ['scope: prod', 'scope: staging', true],
+  ['context: prod', 'context: staging', true],
+  ['scope: prod', 'scope: prod', false],
+  ['scope: prod', 'scope: staging, namespace: staging', false],
+  ['scope: a, namespace: default', 'scope: b, namespace: default', false],
+])('imports from {%s} and {%s} are rejected as merged scopes: %s', (a, b, isRejected) => {
   const common = 'kind: kubernetes, import: ["*"]';
-  const { registries } = syncConfigOf(`registries: {a: {${common}, ${a}}, b: {${common}, ${b}}}`, 'sync.yaml', '/', {});
-  expect(registries.map(({ warnings }) => warnings.length)).toEqual(counts);
+  const read = () => syncConfigOf(`registries: {a: {${common}, ${a}}, b: {${common}, ${b}}}`, 'sync.yaml', '/', {});
+  if (isRejected) expect(read).toThrow(/registries\.a\.namespace.* b imports another scope .* give each registry/);
+  else expect(read).not.toThrow();
 });
 
 it.each([
