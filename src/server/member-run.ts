@@ -165,7 +165,8 @@ export class MemberRun {
     const log = (line: LogLine): void => this.#writeLog(line);
     const source = await openCertificates({ paths, memberId, clock: this.#clock, metrics: this.#metrics, log });
     this.#facts.followCertificates(source);
-    const allowed = { allowsAnonymous: anonymousClients, allowsLocalPlaintext: localPlaintext };
+    const { acceptsPlaintextTokens } = this.#options;
+    const allowed = { allowsAnonymous: anonymousClients, allowsLocalPlaintext: localPlaintext, acceptsPlaintextTokens };
     const issuerOf = await followIssuers(paths, this.#clock);
     return { source, paths, issuerOf, validity: () => source.validity, allowsPlaintext: insecure, ...allowed };
   }

@@ -12,6 +12,8 @@ export interface RunOptions {
   readonly furtherWeb?: HostPort;
   /** For `rollcall dev --fallback`. */
   readonly sharedCluster?: SharedCluster | undefined;
+  /** With TLS, the HTTP ports also accept plaintext from other machines, which then need a token. */
+  readonly acceptsPlaintextTokens?: boolean;
   /** Every SIGHUP stops the member. Default: only that of a closed terminal. */
   readonly stopsOnHangup?: boolean;
   /** How long the member keeps serving after SIGTERM, before it begins to stop. Default: not at all. */

@@ -15,9 +15,10 @@ import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { packageVersion } from '../package-version.ts';
 import { parseInteger } from '../values.ts';
+import { accessFilesIn, accessSettings, ensureToken, writeCertificates } from './dev-access.ts';
 import type { DevFallback } from './dev-fallback.ts';
 import type { DevNetwork, NetworkFlags } from './dev-network.ts';
-import { devNetworkOf, isOwnHost, loopback, ownNetworks, parseListen } from './dev-network.ts';
+import { devNetworkOf, hostsOf, isOwnHost, loopback, ownNetworks, parseListen } from './dev-network.ts';
 import { anyPorts, consulPort, devPort, devPortMax, dnsPort, type Ports, portsFrom } from './dev-ports.ts';
 
 const devExamples = `
@@ -64,8 +65,8 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
     )
     .option(
       '--listen <address>',
-      'serve other containers or machines at this IP address, such as 0.0.0.0; everyone who can connect is an ' +
-        'administrator. DNS then uses port 53 if it can, and resolves other names too',
+      'serve other containers or machines at this IP address, such as 0.0.0.0; they need the token and the CA that ' +
+        'the member writes to `access` in its data. DNS then uses port 53 if it can, and resolves other names too',
       parseListen,
     )
     .option(
@@ -108,14 +109,26 @@ async function runDev(context: CliContext, flags: DevFlags, { fallback, network,
     // JSON is YAML: this goes through the same checks as a configuration file.
     const text = JSON.stringify({ ...settingsOf(directory, ports, network), tracing: { endpoint: otlp } });
     const config = configOf(() => memberConfigOf(text, 'rollcall dev', workingDirectory, context.io.environment));
+    if (network.isOpen) await writeCertificates(config, hostsOf(network));
     const onReady = (info: ReadyInfo): void => {
       const [port] = ports.row;
       const server = isDefaultTarget(context, network, port) ? '' : ` --server ${addressOf(network.local, port)}`;
-      const shown = { directory: config.dataDirectory, temporary: temporary !== undefined, server, fallback };
+      const shown = {
+        directory: config.dataDirectory,
+        temporary: temporary !== undefined,
+        server,
+        fallback,
+        isOpen: network.isOpen,
+      };
       const report = (isDemo: boolean): void => {
         printReady(context, reachedAt(network.advertised, info), { ...shown, isDemo });
         printWarnings(context, network, port);
       };
+      if (network.isOpen) {
+        return void ensureToken(config.dataDirectory, addressOf(network.local, port))
+          .catch((error: Error) => context.output.message(`the token for other machines is missing: ${error.message}`))
+          .then(() => report(false));
+      }
       if (fallback !== undefined) {
         const started = fallback.start(addressOf(network.local, port)).catch((error: Error) => error.message);
         return void started.then((problem) => {
@@ -134,7 +147,13 @@ async function runDev(context: CliContext, flags: DevFlags, { fallback, network,
       );
     };
     const consul = ports.consul === undefined ? {} : { furtherWeb: { host: network.host, port: ports.consul } };
-    const options = { version: packageVersion(), onReady, releasePorts: ports.release, stopsOnHangup: true };
+    const options = {
+      version: packageVersion(),
+      onReady,
+      releasePorts: ports.release,
+      stopsOnHangup: true,
+      acceptsPlaintextTokens: true,
+    };
     const stopDelayMs = network.isOpen ? containerStopDelayMs : undefined;
     return await runMember(config, { ...options, ...consul, stopDelayMs, sharedCluster: fallback?.cluster });
   } finally {
@@ -161,7 +180,7 @@ function settingsOf(dataDirectory: string, ports: Ports, network: DevNetwork): o
     // Lets the user try every feature.
     auth: { administrators: ['anonymous'] },
     raft: idleTicks,
-    ...(isOpen ? { insecure: true, dns: { networks: ownNetworks(), forward: true } } : {}),
+    ...(isOpen ? { ...accessSettings(dataDirectory), dns: { networks: ownNetworks(), forward: true } } : {}),
   };
 }
 
@@ -193,13 +212,6 @@ function isDefaultTarget({ login, servers: [first = ''] }: CliContext, network: 
 
 function printWarnings(context: CliContext, network: DevNetwork, port: number): void {
   const { login, output, servers, serversGiven } = context;
-  if (network.isOpen) {
-    output.message(
-      `warning: everyone who can reach ${addressOf(network.advertised, port)} is an administrator, without TLS: ` +
-        'they can read every secret, and redirect every call. Keep these ports inside a network that you trust; ' +
-        '`rollcall init` sets up a cluster with TLS and permissions',
-    );
-  }
   if (!serversGiven || isDefaultTarget(context, network, port)) return;
   const target = login === undefined ? servers.join(',') : `the context ${login.name} at ${servers.join(',')}`;
   output.message(`warning: commands go to ${target}, not to this member. In the terminals that should use it, run:`);
@@ -210,6 +222,7 @@ interface Shown {
   readonly directory: string;
   readonly temporary: boolean;
   readonly isDemo: boolean;
+  readonly isOpen: boolean;
   /** The option that commands need to reach this member, if any. */
   readonly server: string;
   readonly fallback: DevFallback | undefined;
@@ -218,7 +231,7 @@ interface Shown {
 function printReady(
   { io, output }: CliContext,
   { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
-  { directory, fallback, isDemo, server, temporary }: Shown,
+  { directory, fallback, isDemo, isOpen, server, temporary }: Shown,
 ): void {
   if (output.format === 'json') {
     const web = { web: webAddress ?? null, consul: furtherWebAddress ?? null, dns: dnsAddress ?? null };
@@ -239,6 +252,7 @@ function printReady(
       (words) => `  ${io.programName} ${words}${server}`,
     ),
   ];
+  const { ca, token } = accessFilesIn(directory);
   const lines = [
     `clients (gRPC)   ${clientAddress}`,
     `metrics, health  http://${httpAddress}/metrics  http://${httpAddress}/healthz`,
@@ -246,6 +260,7 @@ function printReady(
     ...(furtherWebAddress === undefined ? [] : [`Consul's clients http://${furtherWebAddress}`]),
     ...(dnsAddress === undefined ? [] : [`DNS              ${dnsAddress}`]),
     ...(fallback === undefined ? [] : [`fallback         ${fallback.text}`]),
+    ...(isOpen ? [`other machines   ROLLCALL_CA=${ca} ROLLCALL_TOKEN_FILE=${token}`] : []),
     `data             ${directory}${temporary ? ' (removed at the end)' : ''}`,
     '',
     ...(isDemo ? demoHints : hints),

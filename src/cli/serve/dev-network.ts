@@ -61,10 +61,13 @@ export async function devNetworkOf(
   return { host, isOpen: true, advertised, local: isWildcard ? loopback : host, names };
 }
 
+export function hostsOf({ advertised, host, local, names }: DevNetwork): string[] {
+  return [...new Set([advertised, host, local, ...names, ...(isLoopback(local) ? ['localhost'] : [])])];
+}
+
 /** Whether a host is that of the member. */
-export function isOwnHost(host: string, { advertised, host: listening, local, names }: DevNetwork): boolean {
-  if (host === 'localhost') return isLoopback(local);
-  return [advertised, listening, local, ...names].includes(host);
+export function isOwnHost(host: string, network: DevNetwork): boolean {
+  return hostsOf(network).includes(host);
 }
 
 /** Loopback, and the private networks that this machine is in. */

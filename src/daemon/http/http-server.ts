@@ -248,7 +248,7 @@ function secure(server: Server, { tls, clock, onConnection }: HttpServerOptions,
   server.on('connection', (socket: Socket) => {
     firstBytes(socket, { clock, count: 1, withinMs: silentMsMax }, ([byte]) => {
       if (byte === tlsHandshake) acceptor.take(socket);
-      else if (mayBePlaintext(tls, socket)) hand(socket);
+      else if (tls.acceptsPlaintextTokens === true || mayBePlaintext(tls, socket)) hand(socket);
       else socket.destroy();
     });
   });

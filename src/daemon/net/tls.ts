@@ -148,6 +148,8 @@ export interface ClientTlsOptions extends TlsOptions {
   readonly allowsAnonymous: boolean;
   /** Accepts plaintext from loopback addresses. Set it to false if such traffic may come from a proxy. */
   readonly allowsLocalPlaintext: boolean;
+  /** HTTP requests in plaintext are read, and need a token. A browser on Docker's host looks like another machine. */
+  readonly acceptsPlaintextTokens?: boolean | undefined;
 }
 
 /** Whether a client may use this connection without TLS. */

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { freePortRange } from '../../kit/fixtures/free-ports.ts';
 import { cli } from '../../kit/fixtures/run-cli.ts';
@@ -85,15 +86,18 @@ it("`dev` with default ports also listens on Consul's port, unless it is in use"
   expect(taken).toHaveProperty('stderr', expect.stringMatching(/^[^\n]*port 8500 is in use: [^\n]+\n$/));
 });
 
-it('`dev --listen` and a gateway without a file serve another container, also with outside names', (context) => {
+it('`dev --listen` and a gateway without a file serve only containers with the token, and resolve outside names', (context) => {
   if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
   const program = join(root, 'test/e2e/cli/dev/containers.ts');
   const { stderr, stdout } = runApart('unshare', '-m', process.execPath, '--import', 'tsx', program);
   expect(JSON.parse(stdout || '{}'), `${stderr}`).toEqual({
     ready: expect.objectContaining({ server: 'rollcall:7400', web: 'rollcall:7403', dns: 'rollcall:53' }),
-    stderr: expect.stringMatching(/^[^\n]*everyone who can reach rollcall:7400 is an administrator[^\n]+\n$/),
+    stderr: '',
     members: expect.stringContaining('rollcall:7400'),
     api: 200,
+    page: 200,
+    withoutToken: [403, exitCodes.denied, exitCodes.denied],
+    problems: expect.not.stringMatching(/permissions|TLS/),
     call: 'hello',
     names: { own: ['10.9.0.2'], outside: ['10.1.1.1'], ofStranger: 'ETIMEOUT' },
   });

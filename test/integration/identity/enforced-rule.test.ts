@@ -53,7 +53,10 @@ it('keeps an instance from before the rule at its address, and names it as a pro
   const session = client.openSession({ onRestored: ({ instances }) => (restored += instances) });
   await session.register(instanceOf('mail', 'live', 2));
   await enforce('mail');
-  const { incarnation } = await client.register({ instance: instanceOf('mail', 'fixed', 1, { changed: 'yes' }), lifetime });
+  const { incarnation } = await client.register({
+    instance: instanceOf('mail', 'fixed', 1, { changed: 'yes' }),
+    lifetime,
+  });
   await session.update(instanceOf('mail', 'live', 2, { changed: 'yes' }));
   await expect(client.update({ instance: instanceOf('mail', 'fixed', 3), incarnation })).rejects.toThrow(noRelay);
 
