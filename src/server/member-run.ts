@@ -22,7 +22,6 @@ import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { AgentDrain } from './listeners/agent-drain.ts';
 import { Audit } from './access/audit.ts';
-import { enforceAdvice, mayLosePermissions } from './config/auth-config.ts';
 import { BackupDirectory } from './backups/backup-directory.ts';
 import type { MemberConfig } from './config/config.ts';
 import { formatHostPort, type HostPort } from '../daemon/config/config-fields.ts';
@@ -112,7 +111,6 @@ export class MemberRun {
   async #start(): Promise<void> {
     const { clientAddress, peerAddress, dataDirectory, listen, memberId } = this.#config;
     this.#log.logger.info({ dataDirectory, clientAddress, peerAddress }, `member ${memberId} starts`);
-    if (mayLosePermissions(this.#config)) this.#log.logger.warn(enforceAdvice);
     await checkAccess(dataDirectory);
     this.#tls = await this.#openTls();
     if (this.#stopping) return this.#finish(0);

@@ -18,8 +18,8 @@ const verbs: readonly Verb[] = ['read', 'register', 'configure', 'operate', 'adm
 const enforcements = ['off', 'trial', 'on'] as const;
 
 interface SetFlags {
-  readonly allow?: readonly Rule[];
-  readonly for?: readonly string[];
+  readonly allow: readonly Rule[];
+  readonly for: readonly string[];
 }
 
 export function addRoleCommand(program: Command, io: CliIo): void {
@@ -78,8 +78,8 @@ function addSet(role: Command, io: CliIo): void {
         'separated by commas. SERVICE is a name, NAMESPACE/NAME, or a prefix followed by "*". Keys and locks ' +
         'are key:NAMESPACE/KEY and lock:NAMESPACE/LOCK. read=role:* allows listing the roles.',
     )
-    .option('--allow <verb=service>', 'what the role allows; may be repeated', collecting(parseRule))
-    .option(
+    .requiredOption('--allow <verb=service>', 'what the role allows; may be repeated', collecting(parseRule))
+    .requiredOption(
       '--for <identity>',
       'who has the role: cert:NAME, token:NAME, user:NAME, group:NAME, jwt:ISSUER:SUBJECT, anonymous or dns; ' +
         'may be repeated',
@@ -96,13 +96,11 @@ Examples:
     )
     .action(async (name: string, flags: SetFlags, command: Command) => {
       const context = contextOf(command, io);
-      const value: Role = { name, rules: flags.allow ?? [], identities: flags.for ?? [] };
+      const value: Role = { name, rules: flags.allow, identities: flags.for };
       const changed = await withRetryNotices(context, (client) => client.access.putRole(value));
       context.output.message(changed ? `role ${name} is set` : `role ${name} is unchanged`);
       noteNamespaces(value.rules, context);
       for (const warning of wildcardWarnings(value.identities)) context.output.message(`warning: ${warning}`);
-      if (value.rules.length === 0) context.output.message('warning: it allows nothing; add permissions with --allow');
-      if (value.identities.length === 0) context.output.message('warning: nobody has it; name identities with --for');
     });
 }
 

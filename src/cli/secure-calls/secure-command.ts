@@ -1,6 +1,8 @@
 import { type Command, Option } from 'commander';
 import { listText } from '../../base/text/quantities.ts';
+import type { RollcallClient } from '../../client/client.ts';
 import type { ServiceTls } from '../../client/types.ts';
+import type { NamedService } from '../../domain/security/spiffe-id.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { unlessRejected } from '../unless-rejected.ts';
@@ -55,20 +57,28 @@ export function addSecureCommand(program: Command, io: CliIo): void {
       await withRetryNotices(context, async (client) => {
         if (service === undefined || !isChange) return showPolicies(client, context, secrets, { service, history });
         const tls = trust === undefined ? null : { trust, certificate, names };
+        const name = { namespace: context.namespace, service };
+        const isUnnamed = tls !== null && names === undefined;
+        const read = isUnnamed ? await unlessRejected(client.access.identities.callers(name)) : undefined;
+        const hasRule = read !== undefined && read.rules.length > 0;
+        if (hasRule) await checkRelays(client, name, read.withoutRelay);
         const set = await client.setPolicy(service, { namespace: context.namespace, tls, reason });
         await showPolicySet(context, secrets, { service, what: tls === null ? '' : tlsText(tls) }, set);
-        if (tls === null || names !== undefined) return;
-        const read = await unlessRejected(client.access.identities.callers({ namespace: context.namespace, service }));
-        if (!read?.rules.length)
+        if (isUnnamed && !hasRule)
           context.output.message(`without --name, every certificate signed by ${trust} is accepted for ${service}`);
-        else if (read.withoutRelay.length > 0) {
-          context.output.message(
-            `warning: calls with TLS fail at these instances, which have no relay: ${listText(read.withoutRelay, 5)}; ` +
-              `start them with \`rollcall run --relay\`, or run \`rollcall secure ${service} --remove\``,
-          );
-        }
       });
     });
+}
+
+/** A policy that already exists may change, since its calls to these instances fail anyway. */
+async function checkRelays(client: RollcallClient, name: NamedService, withoutRelay: readonly string[]): Promise<void> {
+  if (withoutRelay.length === 0 || (await client.listPolicies(name)).policies.some(({ tls }) => tls)) return;
+  throw new CliError(
+    exitCodes.conflict,
+    `calls with TLS would fail at these instances, which have no relay: ${listText(withoutRelay, 5)}`,
+    'start them with `rollcall run --relay`; if they end TLS themselves, name their certificate with --name',
+    { reason: 'CALLS_AT_RISK', code: 'FAILED_PRECONDITION' },
+  );
 }
 
 function tlsText({ certificate = '', names = [], trust }: ServiceTls): string {

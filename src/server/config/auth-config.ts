@@ -105,18 +105,3 @@ export function issuersOf({ jwt }: CheckedAuth, absolute: (path: string) => stri
     return { ...rest, keys: { from, ca: named(ca), tokenFile: named(tokenFile) } };
   });
 }
-
-/** Logged at each start of a member that `mayLosePermissions`. */
-export const enforceAdvice =
-  'auth.enforce is not set, so a cluster that is new or has lost its data enforces no permissions; ' +
-  'see docs/operating/access.md';
-
-/** Whether a member identifies callers, but only stored data makes it enforce their permissions. */
-export function mayLosePermissions(config: {
-  readonly administrators: readonly string[];
-  readonly alwaysEnforces: boolean;
-  readonly tls: object | undefined;
-}): boolean {
-  const { administrators, alwaysEnforces, tls } = config;
-  return !alwaysEnforces && (tls !== undefined || administrators.some((name) => name !== 'anonymous'));
-}

@@ -207,7 +207,7 @@ it('shows roles only with read=role:*, which changes none', async () => {
     await run('role list', 'review'),
     await run('apply -f -', 'review', text),
     await run('role delete reader', 'review'),
-    await run('role set new --allow admin=role:*'),
+    await run('role set new --allow admin=role:* --for token:new'),
     await run('role list', 'auditor'),
     await run('cluster status', 'auditor'),
   ];
@@ -292,7 +292,7 @@ it.each(['open', 'report', 'enforce'])(
   },
 );
 
-it('judges a TLS policy by a rule that its files lack, and warns of it in `rollcall secure`', async () => {
+it('judges a TLS policy by a rule that its files lack, as `rollcall secure` does', async () => {
   await run('register db --id a --ttl 1h --endpoint m=tcp://127.0.0.1:1 -n apart');
   await run('callers db --mode open -n apart', 'merge');
   for (const flags of ['--diff', '']) {
@@ -301,7 +301,8 @@ it('judges a TLS policy by a rule that its files lack, and warns of it in `rollc
     expect(outcomesOf(listedBy(result))).toEqual({ 'secure apart/db': 'blocked' });
   }
   const { exitCode, stderr } = await run('secure db --trust ca -n apart', 'merge');
-  expect([exitCode, stderr]).toEqual([0, expect.stringContaining('which have no relay: a;')]);
+  expect([exitCode, stderr]).toEqual([6, expect.stringContaining('which have no relay: a\n')]);
+  expect((await run('secure db -n apart', 'merge')).stdout).not.toContain('trust ca');
 });
 
 it('warns a reviewer that the merge would lock itself out', async () => {

@@ -11,14 +11,12 @@ it('permissions survive the loss of all data only with auth.enforce, and the ope
   const at = await new ClusterFolder(scratch.file('tls'), Date.now()).addClient('web', []);
   const tls = { ca: join(at, 'ca.crt'), certificate: join(at, 'client.crt'), key: join(at, 'client.key') };
   const web = cluster.client({ tls });
-  const startEmpty = async (): Promise<string> => {
+  const startEmpty = async (): Promise<void> => {
     await cluster.kill('a', 'SIGTERM');
-    for (const path of [cluster.dataDirectoryOf('a'), cluster.logFileOf('a')])
-      rmSync(path, { recursive: true, force: true });
+    rmSync(cluster.dataDirectoryOf('a'), { recursive: true, force: true });
     cluster.start('a');
     await cluster.ready();
     await cluster.must('config set ready 1');
-    return cluster.logOf('a');
   };
   const status = async (): Promise<unknown> => {
     const { exitCode, stdout } = await cluster.cli('status --output json');
@@ -27,13 +25,13 @@ it('permissions survive the loss of all data only with auth.enforce, and the ope
     return { exitCode, verdict, notes: notes.filter(({ kind }) => kind === 'permissions-off') };
   };
 
-  expect(await startEmpty()).toContain('auth.enforce is not set');
+  await startEmpty();
   expect(await status()).toMatchObject({ exitCode: 0, verdict: 'well', notes: [{ kind: 'permissions-off' }] });
   expect((await cluster.cli('role enforce on')).stderr).toContain('set auth.enforce');
   expect(await status()).toMatchObject({ exitCode: 0, notes: [] });
 
   cluster.reconfigure('a', 'auth: { enforce: true }');
-  expect(await startEmpty()).not.toContain('auth.enforce');
+  await startEmpty();
   expect(await status()).toMatchObject({ exitCode: 0, notes: [] });
   const trial = scratch.write('trial.yaml', 'enforcement: trial\nsettings: { first: 1 }\n');
   expect((await cluster.cli(`apply -f ${trial}`)).stderr).toContain('must be on');

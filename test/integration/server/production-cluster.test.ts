@@ -120,6 +120,12 @@ describe('a new client', () => {
   });
 });
 
+it.each(['--allow read=web', '--for cert:kept'])('`role set` with only %s leaves the role as it is', async (flag) => {
+  await asOperator('role set kept --allow read=db --for cert:kept');
+  expect(await asOperator(`role set kept ${flag}`)).toMatchObject({ exitCode: exitCodes.usage });
+  expect((await asOperator('role list')).stdout).toMatch(/^kept +read=default\/db +cert:kept$/m);
+});
+
 it.each(['containers/tls.yaml', 'kubernetes.yaml', 'kubernetes-replicas.yaml'])('%s enforces permissions', (name) => {
   const file = readText(`cluster-configs/${name}`);
   const text = /^ {2}member\.yaml: \|\n((?: {4}.*\n)+)/m.exec(file)?.[1] ?? file;
