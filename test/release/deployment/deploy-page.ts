@@ -46,7 +46,11 @@ export async function deployWithDocker(cluster: Cluster): Promise<void> {
 export async function deployWithKubernetes(cluster: Cluster, images: string): Promise<void> {
   const { sandbox } = cluster;
   await sandbox.slowOutputOf(`${await buildImage(cluster)}docker save web:1.4.0 | ${images} import -`);
-  await sandbox.outputOf(`${asOperator(cluster)}${block('rollcall certs')}${saving('apiVersion', 'web.yaml')}
+  // The sandbox forwards no port, so a member's pod creates the role.
+  const [permissions = ''] = / --allow .*/.exec(block('rollcall certs')) ?? [];
+  await sandbox.outputOf(`${asOperator(cluster)}${block('rollcall certs').replace(permissions, '')}
+    kubectl exec rollcall-b-0 -- rollcall role set web --for cert:web${permissions}
+    ${saving('apiVersion', 'web.yaml')}
     kubectl cordon --selector 'kubernetes.io/hostname!=node-1'`);
   expect(await sandbox.outputOf(block('kubectl create'))).toContain('successfully rolled out');
   const pods = await sandbox.outputOf(`kubectl get pods -l app=web --output 'jsonpath={.items[*].status.podIP}'`);
