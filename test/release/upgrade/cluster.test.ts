@@ -12,7 +12,7 @@ import { planMembers } from '../../kit/cluster/member-plan.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
 import { hasConsul, storeConsulData } from './consul-data.ts';
 import { type Release, releases } from './releases.ts';
-import { recordsAt } from './records.ts';
+import { recordsAt, store } from './records.ts';
 
 /** For a busy machine. */
 const waitMs = 120_000;
@@ -54,7 +54,8 @@ async function start(release: Release) {
     await cluster.stop();
   });
   const flags = ['--server', cluster.clientAddresses.join(','), '--timeout', '2m', '--output', 'json'];
-  const command = (line: string): Promise<string> => runCommand([...flags, ...line.split(' ')], waitMs, former);
+  const command = (line: string, program = former): Promise<string> =>
+    runCommand([...flags, ...line.split(' ')], waitMs, program);
   const restart = async (id: string, signal: NodeJS.Signals, program: string): Promise<void> => {
     await cluster.kill(id, signal);
     launchers.set(id, program);
@@ -140,7 +141,7 @@ it.each(releases)(
     const { sessionId } = session;
     const consul = hasConsul(release) ? await storeConsulData(cluster.members) : undefined;
     const records = recordsAt(level);
-    for (const line of records.flatMap(({ writes }) => writes)) await command(line);
+    await store(records, command);
     const reads = ['discover bulk', 'discover worker', ...records.flatMap((each) => each.reads)];
     const read = async (): Promise<Record<string, unknown>> =>
       Object.fromEntries(await Promise.all(reads.map(async (line) => [line, stable(await command(line))] as const)));
@@ -194,6 +195,12 @@ it.each(releases)(
     expect(session.sessionId).toBe(sessionId);
     await client.revokeLease({ leaseId });
     expect((await client.discover({ service: 'bulk' })).instances).toEqual([]);
+    const newest = recordsAt(supportedLevels.max).filter((each) => each.level === supportedLevels.max);
+    await store(
+      newest.filter((each) => !records.includes(each)),
+      (line) => command(line, launcher),
+    );
+    await cluster.converged(waitMs);
     const logs = cluster.members.flatMap(({ id }) => cluster.logOf(id).split('\n'));
     expect(logs.join()).toContain('"event":"');
     expect(logs.filter((line) => repairs.test(line))).toEqual([]);

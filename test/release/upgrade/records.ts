@@ -1,10 +1,13 @@
 import { join } from 'node:path';
+import { expect } from 'vitest';
 
 /** Command lines that store one kind of record, and those that show it. */
 export interface Records {
   /** The feature level of the first release that has these commands. */
   readonly level: number;
   readonly writes: readonly string[];
+  /** A rollout after the writes, which ends as undecided, and so leaves its guard. */
+  readonly rollout?: string;
   readonly reads: readonly string[];
 }
 
@@ -51,8 +54,30 @@ const all: readonly Records[] = [
   { level: 11, writes: ['drain web --host node-1 --undo'], reads: ['discover web'] },
   { level: 11, writes: ['drain --zone spare --force', 'drain web --zone spare --undo'], reads: ['discover web'] },
   { level: 11, writes: ['callers web --withdraw bulk'], reads: ['callers web'] },
+  {
+    level: 12,
+    writes: ['1', '2'].map(
+      (n) =>
+        `register cart --id cart-${n} --persistent --endpoint main=http://127.0.0.1:809${n} --version-label ${n}.0.0`,
+    ),
+    rollout: 'rollout cart 2.0.0 --check true --step-time 5s --max-wait 1s',
+    reads: ['route'],
+  },
+  // The log keeps the pending state, but no read of it is stable, since the first check follows at once.
+  {
+    level: 12,
+    writes: ['register probed --id a --persistent --endpoint main=tcp://127.0.0.1:1 --health tcp'],
+    reads: [],
+  },
 ];
 
 export function recordsAt(level: number): readonly Records[] {
   return all.filter((records) => records.level <= level);
+}
+
+export async function store(records: readonly Records[], command: (line: string) => Promise<string>): Promise<void> {
+  for (const { rollout, writes } of records) {
+    for (const line of writes) await command(line);
+    if (rollout !== undefined) await expect(command(rollout)).rejects.toThrow('ended with 7');
+  }
 }
