@@ -15,7 +15,6 @@ export function withEnvironment(options: ClientOptions): ClientOptions {
   checkArguments.client('', options);
   return {
     ...options,
-    namespace: options.namespace ?? variable('ROLLCALL_NAMESPACE', checkNamespace) ?? defaultNamespace,
     zone: options.zone ?? variable('ROLLCALL_ZONE', checkZone),
     id: options.id ?? variable('ROLLCALL_ID', checkInstanceId),
     cacheDirectory: options.cacheDirectory ?? environmentValue('ROLLCALL_CACHE'),
@@ -52,7 +51,10 @@ export class ClientDefaults {
   readonly #namespace: string | undefined;
 
   /** @throws ClientError INVALID_FIELD */
-  constructor({ id, namespace, onWarning, passOverSlow, serviceName, startTimeoutMs, zone }: ClientOptions) {
+  constructor(options: ClientOptions) {
+    const { id, onWarning, passOverSlow, serviceName, startTimeoutMs, zone } = options;
+    // Like the servers, the namespace decides which environment a program reaches.
+    const namespace = options.namespace ?? variable('ROLLCALL_NAMESPACE', checkNamespace);
     if (namespace) checkNamespace('namespace', namespace);
     if (zone) checkZone('zone', zone);
     if (id) checkInstanceId('id', id);
@@ -68,12 +70,6 @@ export class ClientDefaults {
     const runtime = otherRuntime();
     if (runtime)
       this.warn(`${runtime} is not supported: fetch neither retries nor avoids unreachable instances; use Node.js`);
-    const expected = environmentValue('ROLLCALL_NAMESPACE') ?? defaultNamespace;
-    if (namespace !== undefined || expected === defaultNamespace) return;
-    this.warn(
-      `ROLLCALL_NAMESPACE is "${expected}", but new RollcallClient() uses the namespace "default"; ` +
-        'use RollcallClient.fromEnvironment(), or set the option namespace',
-    );
   }
 
   /** Adds the namespace. */

@@ -18,7 +18,7 @@ export interface ClientOptions {
    * them once they work again. Default: ROLLCALL_PREFERRED_SERVER, unless `servers` is set.
    */
   readonly preferredServers?: string | readonly string[] | undefined;
-  /** The namespace of every call that names none. Default `default`. */
+  /** The namespace of every call that names none. Default: ROLLCALL_NAMESPACE, or else `default`. */
   readonly namespace?: string | undefined;
   /** This program's zone: calls prefer instances there, and instances that it registers get it. Default: none. */
   readonly zone?: string | undefined;

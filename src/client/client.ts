@@ -104,8 +104,8 @@ export class RollcallClient {
   readonly #closing = new AbortController();
 
   /**
-   * Creates a client configured by its environment: ROLLCALL_NAMESPACE, ROLLCALL_ZONE, ROLLCALL_ID and ROLLCALL_CACHE
-   * are the defaults of its options. Every client takes servers and credentials from the environment.
+   * Creates a client configured by its environment: ROLLCALL_ZONE, ROLLCALL_ID and ROLLCALL_CACHE are the defaults of
+   * its options. Every client takes servers, credentials and its namespace from the environment.
    *
    * @throws ClientError INVALID_FIELD for an invalid option or variable.
    */

@@ -79,16 +79,18 @@ it('names a misspelt option and an invalid variable', async () => {
   expect(() => RollcallClient.fromEnvironment()).toThrow('ROLLCALL_NAMESPACE');
 });
 
-it('keeps the namespace and the unlimited wait of the constructor, with warnings', async () => {
+it('gives the constructor the namespace too, but no limit for its wait', async () => {
   const warnings: string[] = [];
   const onWarning = (message: string): void => void warnings.push(message);
-  net.client(['a:2'], { namespace: 'default', onWarning });
   const plain = net.client(['a:2'], { onWarning });
   const opening = plain.config.view({ prefix: 'shop/', parse });
   await net.elapse(15_000);
-  expect(warnings).toEqual([expect.stringContaining('fromEnvironment()'), expect.stringContaining('still waiting')]);
+  expect(warnings).toEqual([expect.stringContaining('still waiting')]);
   await VirtualCluster.start(net);
   await client.config.put('shop/greeting', 'production', { namespace: 'default' });
+  await client.config.put('shop/greeting', 'staging');
   const view = await opening;
-  await net.until(() => view.get() === 'production', 'the value');
+  await net.until(() => view.get() === 'staging', 'the value');
+  const named = net.client(['a:2'], { namespace: 'default' });
+  expect((await named.config.view({ prefix: 'shop/', parse })).get()).toBe('production');
 });
