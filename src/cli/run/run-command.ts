@@ -292,6 +292,7 @@ async function planOf(
     identity,
     ttlMs: flags.ttl,
     readiness: flags.wait ? readinessOf(check, instance, identity) : [],
+    isRelayed: (identity?.relays.length ?? 0) > 0,
     health: check,
     checkIntervalMs: flags.checkInterval,
     checkTimeoutMs: flags.checkTimeout,

@@ -11,6 +11,8 @@ export interface RunPlan {
   readonly ttlMs: number;
   /** The command is ready when one of these passes; if empty, at once. */
   readonly readiness: readonly Check[];
+  /** A relay of this process owns the registered port, and may stand in front of a program that runs already. */
+  readonly isRelayed: boolean;
   /** Checked once the command is ready; undefined: never. */
   readonly health: Check | undefined;
   readonly checkIntervalMs: number;

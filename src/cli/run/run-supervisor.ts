@@ -96,7 +96,7 @@ export class Supervisor {
   async run(): Promise<number> {
     const stopListening = this.#context.io.onSignal((signal) => this.#onSignal(signal));
     try {
-      await this.#probeBeforeStart();
+      if (!this.#plan.isRelayed) await this.#probeBeforeStart();
       const child = await this.#start();
       for (const signal of this.#early) this.#onSignal(signal);
       this.#identity?.run((metadata) => this.#announce(metadata)).catch((error: Error) => this.#fail(error));

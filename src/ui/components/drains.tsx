@@ -48,9 +48,10 @@ export function DrainForm({ children, effects, isWholePlace, names, selector }: 
       .map(({ figures, from }) => `${labelOf(from)}${figures ? ` (${rateText(figures.perSecond)})` : ''}`);
     return listText(callers) || (map ? 'none known' : trouble ? 'unknown' : '…');
   };
-  const force = !names && (emptied.length > 0 || effects.length === 0) ? ['--force'] : [];
+  const matchesNone = effects.every(({ instances }) => instances === 0);
+  const force = matchesNone || (!names && emptied.length > 0) ? ['--force'] : [];
   const onSubmit = async (reason: string) => {
-    const request = { selector, reason, ttlMs: durationOf(duration) ?? 0, force: !names };
+    const request = { selector, reason, ttlMs: durationOf(duration) ?? 0, force: matchesNone || !names };
     const changed = await changeEach('traffic/drain', isWholePlace ? [everyService] : effects, request);
     const drained = changed.flatMap(({ revision, ...each }) =>
       (isWholePlace ? effects : [each]).map(({ namespace, service }) => ({ namespace, service, revision })),

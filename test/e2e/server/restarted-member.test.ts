@@ -10,7 +10,7 @@ it('config writes and drains never fail permanently on a starting member or a ne
   const client = cluster.client({ servers: cluster.addressOf('a') });
   const change = async (i: number): Promise<void> => {
     await client.config.put('web/limit', `${i}`);
-    await client.drain('web', { selector: { version: `${i % 9}` } });
+    await client.drain('web', { selector: { version: `${i % 9}` }, force: true });
   };
   await change(0);
   await cluster.ready();

@@ -150,6 +150,9 @@ describe('the page', () => {
     await page.getByRole('row', { name: '<b>v2 1 / 1 0%' }).waitFor();
     await act(page, 'Split traffic…');
     await page.getByLabel('Percent for <b>v2').fill('');
+    await page.getByRole('button', { name: 'Remove the route' }).click();
+    await expectText('the change omits <b>v2');
+    await post('registry/deregister', { key: { service: 'routed', id: 'b' } });
     await act(page, 'Remove the route');
     await page.getByText('Routed by').waitFor({ state: 'detached' });
   });
