@@ -134,6 +134,8 @@ export const featureLevels = {
   'guard-check': 12,
   /** A new instance that members probe is not callable before its first check. */
   'pending-checks': 12,
+  /** The gradual release of a key becomes secret together with that key. */
+  'hidden-releases': 12,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -14,17 +14,11 @@ export async function nextOf(client: RollcallClient, namespace: string, key: str
   return (await client.config.get(nextKeyOf(key), { namespace })).entry;
 }
 
-/** Prints a note if the changed key has an active release. `isSecret`: the change has made the key secret. */
-export async function noteRelease(
-  client: RollcallClient,
-  context: CliContext,
-  key: string,
-  isSecret = false,
-): Promise<void> {
+/** Prints a note if the changed key has an active release. */
+export async function noteRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
   const next = await readableNextOf(client, context, key);
   if (next === undefined) return;
-  const plain = isSecret && !next.secret ? ', and that value is not secret' : '';
-  context.output.message(`note: ${stateOf(key, next)}${plain}; to abort it, run: ${abort(key)}`);
+  context.output.message(`note: ${stateOf(key, next)}; to abort it, run: ${abort(key)}`);
 }
 
 /** @throws CliError during a release: the user may mean to abort it, but a rollback would undo the current value. */

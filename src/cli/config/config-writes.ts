@@ -79,7 +79,7 @@ Examples:
         const warnings = await checkSecret(client, context, key, { value: bytes, secret: flags.secret, isPiped });
         await printWritten(context, key, await putPreserving(client, context.namespace, key, bytes, flags));
         for (const warning of warnings) context.output.message(warning);
-        await noteRelease(client, context, key, flags.secret);
+        await noteRelease(client, context, key);
       });
     });
   addDelete(config, io);

@@ -23,8 +23,13 @@ const wrapped = 'may continue the base64 of the line before; join both lines, or
 
 /** The padded last line of wrapped base64 looks like an assignment, and would put a part of a secret into a name. */
 function continuesBase64(before: string | undefined, line: string): boolean {
-  const [, start] = /^[^=]+=([A-Za-z\d+/]{40,})$/.exec(before ?? '') ?? [];
-  return start !== undefined && /^[A-Za-z\d+/]+==?$/.test(line) && (start.length + line.length) % 4 === 0;
+  const [, start] = /^[^=]+=(?:[^=]*[:,])?([\w+/-]{40,})$/.exec(before ?? '') ?? [];
+  return (
+    start !== undefined &&
+    /^[\w+/-]+==?$/.test(line) &&
+    !/^[A-Z\d]+_[A-Z\d_]+=$/.test(line) &&
+    (start.length + line.length) % 4 === 0
+  );
 }
 
 /** @throws FileError with the lines that are wrong, or that programs read differently. */

@@ -149,8 +149,9 @@ describe('a release', () => {
   it('keeps a key secret that became so meanwhile, unless it is given --no-secret', async () => {
     for (const key of ['web/a', 'web/b', 'web/c', 'web/d']) {
       await told('release', key, `new ${key}`, '--share', '5');
-      expect((await config('set', key, 'old', '--secret')).stderr).toContain('that value is not secret');
+      await told('set', key, 'old', '--secret');
     }
+    expect(await told('list')).not.toContain('new web/');
     await told('release', 'web/b', '--share', '50');
     await told('release', 'web/c', '--share', '20', '--no-secret');
     await told('release', 'web/c', '--share', '50');

@@ -195,6 +195,8 @@ describe('a secret of several lines without quotes', () => {
         expect.stringMatching(/^2: (?:may continue the base64|is not an assignment|has no value)/),
       ]);
     }
+    expect(problems(`KEY=base64:${line}\naHVud_Vy-g==\n`, format)).toEqual([expect.stringContaining('may continue')]);
+    expect(read(`KEY=${line}\nDB_USER=\n`, format)).toEqual({ KEY: line, DB_USER: '' });
     expect(read(`KEY=${line}\n\nNONE123=\n`, format)).toEqual({ KEY: line, NONE123: '' });
   });
 

@@ -29,7 +29,7 @@ import type {
 } from './config-types.ts';
 import { numberedId, numberIn } from './numbered-ids.ts';
 import { recordsWith, type TableReader, type TableRecord, type TableTurn } from './table.ts';
-import { releasedKeyOf } from '../../../domain/settings/special-keys.ts';
+import { nextKeyOf, releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 
 /** Part of the format: a member halts at a command beyond these limits. */
 export const configTableLimits = {
@@ -242,7 +242,13 @@ function withSecrecyOfKey(
 function operate(turn: TableTurn, within: string, operation: ConfigOperation): KeyOutcome {
   const before = configKeyIn(turn, within, operation.key);
   const content = contentOf(turn, within, operation, before);
-  return content === undefined ? { version: 0, isChanged: false } : writeKey(turn, within, operation.key, content);
+  if (content === undefined) return { version: 0, isChanged: false };
+  const outcome = writeKey(turn, within, operation.key, content);
+  // A promotion would make the value of its release the secret, so that must not stay readable.
+  const becameSecret = content.isSecret && before?.isSecret !== true && turn.allows('hidden-releases');
+  const next = becameSecret ? configKeyIn(turn, within, nextKeyOf(operation.key)) : undefined;
+  if (next?.isSecret === false) writeKey(turn, within, next.key, { ...next, isSecret: true });
+  return outcome;
 }
 
 /** Writes a new version of a key and records its author. */
