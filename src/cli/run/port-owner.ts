@@ -12,9 +12,17 @@ export async function socketsOf(pid: string): Promise<string[]> {
   return Promise.all(descriptors.map((each) => readlink(`/proc/${pid}/fd/${each}`).catch(() => '')));
 }
 
+export async function descendantsOf(pid: string): Promise<string[]> {
+  const children = (await procText(`${pid}/task/${pid}/children`)).match(/\d+/g) ?? [];
+  return [...children, ...(await Promise.all(children.map(descendantsOf))).flat()];
+}
+
+/** They listen for the containers of a command such as `docker run`. */
+const portProxy = /^(?:docker|rootless|conmon|pasta|slirp4netns|com\.docker|vpnkit)/;
+
 /**
- * Whether a port is known to belong to another program: its sockets are older than the command, or belong to the
- * command of another `run`. The command need not hold its socket itself, since `docker run` lets a daemon do that.
+ * Whether a port is known to belong to another program. A process is the command's if it descends from this one, or
+ * has inherited its environment, as through a build daemon. The processes of other users cannot be read.
  *
  * @param older The sockets that responded before the command started.
  * @param environment That of the command.
@@ -24,14 +32,22 @@ export async function isForeign(
   older: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): Promise<boolean> {
-  const sockets = (await socketsAt(port)).filter((each) => !older.includes(each));
-  if (sockets.length === 0) return older.length > 0;
-  const own = ['ROLLCALL_NAMESPACE', 'ROLLCALL_SERVICE', 'ROLLCALL_ID'].map((name) => `${name}=${environment[name]}`);
+  const sockets = new Set(await socketsAt(port)).difference(new Set(older));
+  if (sockets.size === 0) return older.length > 0;
+  const held = async (pid: string): Promise<string[]> => (await socketsOf(pid)).filter((each) => sockets.has(each));
+  for (const pid of await descendantsOf(`${process.pid}`)) if ((await held(pid)).length > 0) return false;
+  const own = ['ROLLCALL_SERVICE', 'ROLLCALL_ID'].map((name) => `${name}=${environment[name]}`);
   const foreign = new Set<string>();
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
-    const variables = (await readFile(`/proc/${pid}/environ`, 'utf8').catch(() => '')).split('\0');
-    if (variables.includes('ROLLCALL_RUN=1') && !own.every((each) => variables.includes(each)))
-      for (const socket of await socketsOf(pid)) foreign.add(socket);
+    const its = await held(pid);
+    if (its.length === 0) continue;
+    const variables = (await procText(`${pid}/environ`)).split('\0');
+    if (own.every((each) => variables.includes(each)) || portProxy.test(await procText(`${pid}/comm`))) return false;
+    for (const socket of its) foreign.add(socket);
   }
-  return sockets.every((each) => foreign.has(each));
+  return foreign.size === sockets.size;
+}
+
+function procText(name: string): Promise<string> {
+  return readFile(`/proc/${name}`, 'utf8').catch(() => '');
 }

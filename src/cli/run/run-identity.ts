@@ -1,5 +1,4 @@
 import { isIPv6 } from 'node:net';
-import { readFile } from 'node:fs/promises';
 import { isLinux } from '../../base/system-platform.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
@@ -21,7 +20,7 @@ import { claimPort } from '../../relay/port-claim.ts';
 import { Relay } from '../../relay/relay.ts';
 import { type CliContext, clockOf } from '../context.ts';
 import { identityFailure } from '../secure-calls/keeper-options.ts';
-import { socketsOf } from './port-owner.ts';
+import { descendantsOf, socketsOf } from './port-owner.ts';
 import { listeners } from '../../relay/listeners.ts';
 import { downReason } from './down-reason.ts';
 import { type NetworkCheck, runCheck } from './local-check.ts';
@@ -292,9 +291,4 @@ async function publicPorts(pid: number): Promise<number[]> {
     ({ inode, scope }) => scope !== 'loopback' && sockets.has(`socket:[${inode}]`),
   );
   return [...new Set(own.map(({ port }) => port))].sort((a, b) => a - b);
-}
-
-async function descendantsOf(pid: string): Promise<string[]> {
-  const children = (await readFile(`/proc/${pid}/task/${pid}/children`, 'latin1').catch(() => '')).match(/\d+/g) ?? [];
-  return [...children, ...(await Promise.all(children.map(descendantsOf))).flat()];
 }

@@ -231,7 +231,7 @@ export class Supervisor {
   /** Like `#check`, but it also fails if the response comes from another program. */
   async #checkReady(check: Check, timeoutMs: number): Promise<{ readonly why: string } | undefined> {
     const failure = await this.#check(check, timeoutMs);
-    if (failure !== undefined || check.kind === 'script') return failure;
+    if (failure !== undefined || check.kind === 'script' || this.#plan.isRelayed) return failure;
     const { port } = addressOf(check);
     if (!(await isForeign(port, this.#older.get(port) ?? [], this.#plan.environment))) return undefined;
     this.#other = targetOf(check);

@@ -1,10 +1,12 @@
 // Signals, exit codes and checks of real processes. Timing is tested in test/unit/cli.
 import { existsSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import type { Instance } from '../../../src/client/types.ts';
 import { startCluster } from '../../kit/cluster/test-cluster.ts';
 import { launcher } from '../../kit/processes/launcher.ts';
+import { listen } from '../../kit/fixtures/servers.ts';
 import { until } from '../../kit/fixtures/waiting.ts';
 import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
 
@@ -107,12 +109,11 @@ describe('rollcall run', () => {
     expect(await instanceOf(service)).toBeUndefined();
   });
 
-  it('does not register a port that the command of another run has taken since', async () => {
+  it('does not register a port that another program has taken since the start', async () => {
     const late = run(`console.error('port ' + process.env.PORT); setInterval(() => {}, 1_000)`);
     await late.process.says('port ');
     const [, PORT = ''] = /port (\d+)/.exec(late.process.stderr) ?? [];
-    const args = ['--endpoint', `main=http://127.0.0.1:${PORT}`, '--no-drain', '--', process.execPath, '-e', listening];
-    await runCommand('owner', args, { PORT }).process.says('rollcall: registered');
+    await listen(createServer(), Number(PORT));
     await late.process.says('is not ready: ');
     expect(await instanceOf(late.service)).toBeUndefined();
   });
