@@ -141,7 +141,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     onRenewal: (caller, leaseId) => callers.renewed(caller, leaseId),
   });
   const { listeners = () => [], probe } = options.health ?? {};
-  const writes = new RetriedWrites({ access, admission, clock, random, replica });
+  const writes = new RetriedWrites({ access, addresses, admission, clock, random, replica });
   const consul = consulHealth({ access, clock, replica, writes });
   const guardTask = (context: LeaderTaskContext): LeaderTask => traffic.guards.leaderTask(context);
   const health = new MemberHealth({ replica, clock, random, probe, listeners, guardTask, ...consul });

@@ -139,7 +139,10 @@ export class ConsulFrontEnd {
     const isBlocking = Number(parameters.text('index')) > 0;
     const mayWait = !isBlocking && !parameters.isStale && !parameters.path.startsWith('status/');
     if (!this.#hasStarted && mayWait) await this.#untilStarted();
-    const caller = await this.#options.callerOf(request, consulToken(request));
+    const known = await this.#options.callerOf(request, consulToken(request));
+    // One rejected address would keep an agent from syncing its whole node.
+    const caller =
+      request.headers[agentHeaders.node] === undefined ? { ...known, authority: () => request.headers.host } : known;
     const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
     if (!this.#options.clusters.isRemote(datacenter)) checkDatacenter(datacenter, this.#options.datacenter);
     else if (!remotePaths.test(parameters.path)) throw unsupported(`/v1/${parameters.path} of another datacenter`);

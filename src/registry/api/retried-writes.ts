@@ -5,11 +5,13 @@ import { RollcallError } from '../../domain/errors.ts';
 import type { Random } from '../../base/random.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { CommandResult, CommandRejection } from '../../core/state-machine/types.ts';
+import type { AddressRules } from './registry/address-guard.ts';
 import type { Admission } from './admission.ts';
 import { type CallerCommand, writeAllowed } from './allowed-commands.ts';
 
 export interface RetriedWritesOptions {
   readonly access: Access;
+  readonly addresses?: AddressRules | undefined;
   readonly admission: Admission;
   readonly clock: Clock;
   readonly random: Random;
@@ -51,7 +53,7 @@ export class RetriedWrites {
   }
 
   execute({ hasLargeResult = false, ...write }: RetriedWrite): Promise<Exclude<CommandResult, CommandRejection>> {
-    const { access, admission, clock, random, replica } = this.#options;
+    const { access, addresses, admission, clock, random, replica } = this.#options;
     const requestId = hasLargeResult ? '' : Buffer.from(random.bytes('request-id', 15)).toString('base64url');
     // A member that was paused must not propose the write after its request id has expired.
     const caller = { ...write.caller, deadlineMs: clock.monotonicMs() + retryMsMax };
@@ -59,7 +61,7 @@ export class RetriedWrites {
     const attempt = async (): Promise<Exclude<CommandResult, CommandRejection>> => {
       try {
         checkCredential(access, caller);
-        return await writeAllowed(access, replica, { reason: '', requestId, ...write, caller });
+        return await writeAllowed(access, replica, { reason: '', requestId, ...write, caller, addresses });
       } catch (error) {
         if (!(error instanceof RollcallError) || conflicts.includes(error.reason)) throw error;
         isInDoubt ||= error.reason === 'OUTCOME_UNKNOWN';

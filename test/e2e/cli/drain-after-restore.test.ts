@@ -15,7 +15,7 @@ it('after a restore, a drain reaches an instance that only callers know, or warn
   const expectCalled = (...ids: string[]) =>
     eventually(() => expect(resolver.endpoints.map(({ id }) => id).sort()).toEqual(ids));
   await expectCalled('kept', 'saved');
-  expect((await cluster.cli('drain web --version v0')).stderr).not.toContain('restore');
+  expect((await cluster.cli('drain web --version v0 --force')).stderr).not.toContain('restore');
   await cluster.kill('a', 'SIGKILL');
   rmSync(cluster.dataDirectoryOf('a'), { recursive: true });
   await cluster.must(['snapshot', 'restore', backup, '--config', cluster.configurationFileOf('a')]);
@@ -24,10 +24,10 @@ it('after a restore, a drain reaches an instance that only callers know, or warn
   // The new instance shows that the caller follows the restored cluster.
   await register('new', 8003);
   await expectCalled('kept', 'new', 'saved');
-  expect((await cluster.cli('drain web --id kept')).stderr).not.toContain('restore');
+  expect((await cluster.cli('drain web --id kept --force')).stderr).not.toContain('restore');
   await expectCalled('new', 'saved');
 
-  for (const line of ['web --version v1', 'web --host 127.0.0.1', '--zone a --force'])
+  for (const line of ['web --version v1 --force', 'web --host 127.0.0.1', '--zone a --force'])
     expect((await cluster.cli(`drain ${line}`)).stderr).toContain('after a restore, callers may keep');
   expect((await cluster.cli('drain web --all')).stderr).not.toContain('restore');
 });

@@ -118,7 +118,7 @@ describe('checks', () => {
     await cluster.add('web', 8_001, tcp);
     expect(cluster.failure('web')).toBe(pendingFailure);
     await cluster.until('a pass', () => cluster.failure('web') === 0 || undefined, 3_000);
-    await cluster.add('web', 8_001, tcp);
+    await cluster.add('web', 8_001, { ...tcp, intervalMs: 5_000 });
     expect(cluster.failure('web')).toBe(0);
   });
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { pendingFailure } from '../../../src/domain/instances/check-failures.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { DrainSelector } from '../../../src/core/state-machine/codecs/condition-codec.ts';
 import {
@@ -87,6 +88,27 @@ describe('check results', () => {
     driver.apply(register(nameOf('a'), { spec: specOf('a') }));
     expect(conditionOf(viewOf(driver, 'a'))).toBeUndefined();
   });
+
+  it.each([
+    [12, { check: { kind: 1 } }, false, pendingFailure],
+    [12, { check: { kind: 4 }, moreChecks: [{ kind: 2 }] }, false, pendingFailure],
+    [12, { check: { kind: 1 } }, true, undefined],
+    [12, { check: { kind: 4 } }, false, undefined],
+    [12, { check: { kind: 1 }, consul: '{}' }, false, undefined],
+    [11, { check: { kind: 1 } }, false, undefined],
+  ])(
+    'at feature level %i, a new instance with %j, restored: %s, has the failure %s',
+    (level, fields, restore, failure) => {
+      const driver = started();
+      driver.raiseLevel(level);
+      const { result } = driver.apply({ kind: 'open-session', ttlMs: 10_000 });
+      const spec = rollcall.v1.InstanceSpec.encode({ service: 'web', id: 'a', ...fields }).finish();
+      driver.apply(
+        write('sessionId' in result ? result.sessionId : 0, 1, [{ ...start('a'), spec, restore } as SessionOperation]),
+      );
+      expect(conditionOf(viewOf(driver, 'a'))?.failure).toBe(failure);
+    },
+  );
 
   it.each([
     [11, { tags: ['new'], version: '2' }, '-'],

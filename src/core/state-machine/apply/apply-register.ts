@@ -10,7 +10,7 @@ import type {
   Lifetime,
   CommandRejection,
 } from '../types.ts';
-import { isCheckedAlike, isProbed } from '../codecs/checked-alike.ts';
+import { hasSameEndpoints, isCheckedAlike, isProbed } from '../codecs/checked-alike.ts';
 import type { Health } from '../codecs/condition-codec.ts';
 import { type InstanceMeta, metaOf, specOf, storedConditionOf } from '../codecs/view-codec.ts';
 import type { Arrival } from './warm-up.ts';
@@ -98,7 +98,7 @@ export function startInstance(
     name,
     spec,
     meta,
-    health ?? firstHealth(turn, name, spec, current !== undefined),
+    health ?? firstHealth(turn, name, spec, current !== undefined, arrival),
     arrival,
   );
   const formerLeaseId = current?.leaseId ?? 0;
@@ -110,14 +110,23 @@ export function startInstance(
   if (turn.leases.detach(formerLeaseId, slot)) turn.leaseEnded(formerLeaseId, 0);
 }
 
-/** A registration keeps the result of the same check of the same endpoints. Otherwise it waits for its first one. */
-function firstHealth(turn: ApplyTurn, name: InstanceName, spec: Uint8Array, replaces: boolean): Health | undefined {
+/**
+ * A registration keeps the failure of the same check of the same endpoints. It waits for its first check, unless the
+ * process has had calls: it is restored, or it works at the same addresses.
+ */
+function firstHealth(
+  turn: ApplyTurn,
+  name: InstanceName,
+  spec: Uint8Array,
+  replaces: boolean,
+  arrival: Arrival | undefined,
+): Health | undefined {
   const view = replaces ? turn.catalog.view(name) : undefined;
-  if (view !== undefined && isCheckedAlike(specOf(view), spec)) {
-    const condition = storedConditionOf(view);
-    return condition?.failure && turn.allows('kept-failures') ? condition : undefined;
-  }
-  if (!turn.allows('pending-checks') || !isProbed(spec)) return undefined;
+  const condition = view && storedConditionOf(view);
+  if (view && condition?.failure && turn.allows('kept-failures') && isCheckedAlike(specOf(view), spec))
+    return condition;
+  if (arrival === 'restored' || !turn.allows('pending-checks') || !isProbed(spec)) return undefined;
+  if (view && !condition?.failure && hasSameEndpoints(specOf(view), spec)) return undefined;
   return { failure: pendingFailure, failingSinceMs: turn.wallMs };
 }
 

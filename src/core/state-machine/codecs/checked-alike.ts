@@ -1,19 +1,27 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 
-const [checkField, moreChecksField, consulField] = [11, 12, 13];
+const [endpointsField, checkField, moreChecksField, consulField] = [4, 11, 12, 13];
 /** The values of rollcall.v1.CheckKind that members probe. Part of the format. */
 const probedKinds = [1, 2, 3, 5];
 /** `endpoints`, `check`, `more_checks`, and `consul`, which may have the states of separate checks. */
-const checkedFields = [4, checkField, moreChecksField, consulField];
+const checkedFields = [endpointsField, checkField, moreChecksField, consulField];
 
 /** Whether two encoded InstanceSpecs have a check, and the same endpoints and checks. */
 export function isCheckedAlike(a: Uint8Array, b: Uint8Array): boolean {
+  return areSame(a, b, checkedFields) && valuesOf(a, checkField).length > 0;
+}
+
+export function hasSameEndpoints(a: Uint8Array, b: Uint8Array): boolean {
+  return areSame(a, b, [endpointsField]);
+}
+
+function areSame(a: Uint8Array, b: Uint8Array, fields: readonly number[]): boolean {
   const isSame = (field: number): boolean => {
     const [ofA, ofB] = [valuesOf(a, field), valuesOf(b, field)];
     return ofA.length === ofB.length && ofA.every((value, i) => Buffer.compare(value, ofB[i] as Uint8Array) === 0);
   };
   try {
-    return valuesOf(a, checkField).length > 0 && checkedFields.every(isSame);
+    return fields.every(isSame);
   } catch {
     // The log treats a spec as opaque bytes, and each entry must apply.
     return false;

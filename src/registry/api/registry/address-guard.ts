@@ -28,7 +28,7 @@ export function checkAddresses(rules: AddressRules, state: Registry, body: Comma
     const local = socketsOf(spec).find(({ address }) => isLoopback(address));
     const isForeign = local !== undefined && rules.isOnOtherMachine(caller);
     if (!isForeign && !mayHaveCheck(spec)) continue;
-    const { check, endpoints, metadata, moreChecks } = rollcall.v1.InstanceSpec.decode(spec);
+    const { check, consul, endpoints, metadata, moreChecks } = rollcall.v1.InstanceSpec.decode(spec);
     // Another registry has accepted the original, and one rejection would stop its whole sync.
     if (isImported(metadata)) continue;
     const view = state.view(name.namespace, name.service, name.id);
@@ -40,7 +40,8 @@ export function checkAddresses(rules: AddressRules, state: Registry, body: Comma
         `has ${local.address}, where callers on other machines would call themselves; ${next}`,
       );
     }
-    if (!check || isCheckedAlike(stored, spec)) continue;
+    // Consul's checks often name localhost, for an agent. The list of problems names those.
+    if (!check || consul || isCheckedAlike(stored, spec)) continue;
     for (const { address, port } of combinedCheck([check, ...moreChecks], endpoints)?.probes?.targets ?? []) {
       const problem = rules.checkProblem(address, port);
       if (problem === undefined) continue;
