@@ -332,7 +332,9 @@ function readinessOf(
   const [first] = endpoints;
   if (first === undefined) return [];
   const { address, port } = first;
-  return [...new Set([address, '127.0.0.1', '::1'])].map((host) => ({ kind: 'tcp', host, port }));
+  // Another address may be forwarded to the command, and be unreachable from here.
+  const hosts = isLoopback(address) ? [address] : [address, '127.0.0.1', '::1'];
+  return hosts.map((host) => ({ kind: 'tcp', host, port }));
 }
 
 /** An empty or wildcard host in an endpoint. */

@@ -251,17 +251,16 @@ describe('rollcall run', () => {
     expect(forked.process.stderr).toMatch(/exited with 0 before http:\S+ answered; .+ stays in the foreground\n$/);
   });
 
-  it('warns if the port is open on another address but not on the advertised one', async () => {
+  it('does not register a loopback address that is closed, unless a --check passes elsewhere', async () => {
     const command = ['--', process.execPath, '-e', listening.replace('.PORT)', ".PORT, '127.0.0.1')")];
     const args = ['--port-env', 'PORT', '--endpoint', 'main=http://[::1]:{port}', '--no-drain'];
-    const found = runCommand('elsewhere', [...args, ...command]);
+    const found = runCommand('elsewhere', [...args, '--start-timeout', '2s', ...command]);
     const checked = runCommand('checked', [...args, '--check', 'http://127.0.0.1:{port}/', ...command]);
     const told = /is registered at \[::1\]:\d+, which accepts no connection from here \(.+\), although .+ does: make /;
-    for (const { process: each, service } of [found, checked]) {
-      await each.says(`registered ${service}/`);
-      await each.says(told);
-      expect(await instanceOf(service)).toBeDefined();
-    }
+    await checked.process.says(told);
+    await checked.process.says('registered checked/');
+    expect(await found.process.exitCode).toBe(7);
+    expect(found.process.stderr).not.toContain('registered elsewhere/');
   });
 
   it('stops a command that is not ready in time', async () => {
