@@ -34,7 +34,7 @@ export class NameUser {
     try {
       await session.register(newInstance(name, 10));
       await this.#read(name);
-      await client.drain(name, { selector: { zone: name }, ttlMs: timeoutMs });
+      await client.drain(name, { selector: { zone: name }, ttlMs: timeoutMs, force: true });
       await client.undrain(name, { selector: { zone: name } });
     } finally {
       await session.close();

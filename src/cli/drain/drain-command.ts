@@ -120,7 +120,7 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
     .drain(service, { namespace, selector, reason, ttlMs, force })
     .catch(async (error: unknown) => {
       if (!(error instanceof ClientError && error.reason === 'UNKNOWN_INSTANCE')) throw error;
-      const hint = 'correct the name, or add --force to drain what registers later';
+      const hint = 'correct the name, or add --force for an instance that has crashed or registers later';
       throw new CliError(
         exitCodes.notFound,
         error.message + (await nearMatchOf(client, context, service, selector)),

@@ -7,7 +7,7 @@ import { type Finding, hasCause } from './finding.ts';
 export function plainStep(of: Finding): string {
   if (of.suspectsVersion) return rollBack(of);
   if (of.lost)
-    return nextStep(of, `${descriptionOf(of.kind).next}; if it is retired: \`rollcall drain SERVICE --all\``);
+    return nextStep(of, `${descriptionOf(of.kind).next}; if it is retired: \`rollcall drain SERVICE --all --force\``);
   if (!hasCause(of, 'unregistered')) return nextStep(of);
   return nextStep(of, 'see who calls it: `rollcall map SERVICE`; if the name is right, `rollcall history SERVICE`');
 }

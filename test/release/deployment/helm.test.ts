@@ -117,7 +117,7 @@ describe.skipIf(!canRunHelm)('Helm 4 with `rollcall init`, in three zones', { ti
     site.sandbox.start(`exec node -e '${chat}.listen(8090, "10.0.0.254")'`);
     await site.run('rollcall register cart --id one --namespace shop --endpoint main=http://10.0.0.254:81 --ttl 5s');
     await eventually(async () => expect(await site.run('cat chat || true')).toContain('shop/cart'), 180_000);
-    await site.run('rollcall drain cart --namespace shop --all');
+    await site.run('rollcall drain cart --namespace shop --all --force');
   });
 
   it('upgrades one pod at a time, and no write fails', async () => {

@@ -53,9 +53,9 @@ it('callers in the mesh follow the sync without a failed call, and the reverse',
 
   await site.rollcall('route web v2=0');
   await eventually(async () => expect(await percentOfV2(site, 'web.default')).toBe(0));
-  await site.rollcall('route web --remove');
   await register(site, 'web-3', 'http://10.0.0.6:8081');
   await site.rollcall('deregister web --id web-2');
+  await site.rollcall('route web --remove');
   await calls.reach('1', '2');
 
   await Promise.all([site.script(block('rollcall drain')), site.rollcall('drain billing --id billing-1 --wait 2m')]);

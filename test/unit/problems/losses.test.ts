@@ -105,7 +105,7 @@ it.each([20, 1_200])('the loss of an exempt service %d s ago is planned only onc
 it('says how to retire a service whose hosts are forgotten', () => {
   const registry = new ScannedRegistry();
   for (const id of ['web-6', 'web-7']) registry.lose(id);
-  expect(registry.pass(1_200)).toMatchObject([{ next: expect.stringContaining('`rollcall drain web --all`') }]);
+  expect(registry.pass(1_200)).toMatchObject([{ next: expect.stringContaining('`rollcall drain web --all --force`') }]);
   registry.drain(web, { kind: 'all', value: '' });
   expect(registry.pass(5)).toEqual([]);
 });
