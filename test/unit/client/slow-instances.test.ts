@@ -64,7 +64,6 @@ it('gives a slow instance a tenth of its share, and all of it after it recovers'
 
 it.each<[string, ResolverOptions, ClientOptions, Load, string?]>([
   ['a policy', { policy: 'weighted-round-robin' }, {}, {}],
-  ['a key', {}, {}, { key: 'user' }],
   ['the option', {}, { passOverSlow: false }, {}, 'true'],
   ['the variable', {}, {}, {}, 'false'],
   ['a peer that rejects its calls', {}, {}, { outcomes: { q: { rejected: true } } }],
@@ -72,6 +71,11 @@ it.each<[string, ResolverOptions, ClientOptions, Load, string?]>([
   vi.stubEnv('ROLLCALL_PASS_OVER_SLOW', variable);
   await add('pq');
   expect(await calls(await resolver(options, own), { slow: 'p', ...load })).toEqual({ p: 100, q: 100 });
+});
+
+it('keeps a key at its slow instance', async () => {
+  await add('pq');
+  expect(await calls(await resolver(), { slow: 'p', key: 'user' })).toEqual({ p: 200 });
 });
 
 it('rejects a variable that is neither true nor false', () => {
