@@ -7,6 +7,7 @@ import {
   changesShape,
   commandShape,
   configTableName,
+  hiddenBytes,
   movedBytes,
   resultShape,
   versionsScope,
@@ -91,7 +92,9 @@ export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | Steps
   passesLocks: (table, command) => 'kind' in command && command.kind === 'steps' && passesLocks(table, command),
   movedBytes: (table, command) => {
     if ('kind' in command) return command.kind === 'steps' ? stepBytes(table, command) : 0;
-    const moved = [...command.then, ...command.otherwise].map((each) => movedBytes(table, command.namespace, each));
+    const moved = [...command.then, ...command.otherwise].map(
+      (each) => movedBytes(table, command.namespace, each) + hiddenBytes(table, command.namespace, each),
+    );
     return moved.reduce((sum, each) => sum + each, 0);
   },
   apply: (turn, command) => {

@@ -151,7 +151,7 @@ export function changeKeys(turn: TableTurn, command: ConfigCommand): ConfigResul
   const made = succeeded ? then : otherwise;
   return {
     succeeded,
-    outcomes: made.map((operation) => operate(turn, within, withSecrecyOfKey(turn, within, operation, made))),
+    outcomes: made.map((operation) => operate(turn, within, withSecrecyOfKey(turn, within, operation, made), made)),
   };
 }
 
@@ -239,7 +239,12 @@ function withSecrecyOfKey(
   return isSecret ? { ...operation, isSecret } : operation;
 }
 
-function operate(turn: TableTurn, within: string, operation: ConfigOperation): KeyOutcome {
+function operate(
+  turn: TableTurn,
+  within: string,
+  operation: ConfigOperation,
+  all: readonly ConfigOperation[],
+): KeyOutcome {
   const before = configKeyIn(turn, within, operation.key);
   const content = contentOf(turn, within, operation, before);
   if (content === undefined) return { version: 0, isChanged: false };
@@ -247,7 +252,9 @@ function operate(turn: TableTurn, within: string, operation: ConfigOperation): K
   // A promotion would make the value of its release the secret, so that must not stay readable.
   const becameSecret = content.isSecret && before?.isSecret !== true && turn.allows('hidden-releases');
   const next = becameSecret ? configKeyIn(turn, within, nextKeyOf(operation.key)) : undefined;
-  if (next?.isSecret === false) writeKey(turn, within, next.key, { ...next, isSecret: true });
+  // A revision has one version of each key, so the change's own operation on the release wins.
+  if (next?.isSecret === false && !all.some(({ key }) => key === next.key))
+    writeKey(turn, within, next.key, { ...next, isSecret: true });
   return outcome;
 }
 
@@ -310,6 +317,13 @@ function noteHold(turn: TableTurn, id: string, before: KeyHold | undefined, afte
   if (former === present) return;
   if (former !== 0) turn.remove(heldScope(former), id, '');
   if (present !== 0) turn.put(heldScope(present), id, nothing, '');
+}
+
+/** The work of making the key's release secret: its value is written again, and moves to the history. */
+export function hiddenBytes(table: TableReader, within: string, operation: ConfigOperation): number {
+  const mayHide = 'isSecret' in operation ? operation.isSecret === true : operation.kind === 'restore';
+  const next = mayHide ? configKeyIn(table, within, nextKeyOf(operation.key)) : undefined;
+  return next?.isSecret === false ? 2 * next.value.length : 0;
 }
 
 /**
