@@ -9,6 +9,7 @@ import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import { ConsulFrontEnd, type ConsulOptions } from '../../../src/frontends/consul/consul-front-end.ts';
 import type { ProbeResult, ProbeTarget } from '../../../src/registry/health/probe.ts';
 import type { Page } from '../../../src/daemon/http/routes.ts';
+import { addressRules } from '../../../src/server/address-rules.ts';
 import { composeServices, type MemberServices } from '../../../src/server/member-services.ts';
 import {
   type AccessCommand,
@@ -157,6 +158,7 @@ export class ConsulCluster extends MemoryCluster {
       clientAddress: `${id}:2`,
       limits: { callsInFlightMax: 2_048, watchesPerConnectionMax: 10, watchBacklogBytesMax: 1 << 22 },
       health: { probe, listeners: () => [] },
+      addresses: addressRules({ allowsLoopback: true, networks: [] }),
       administrators: ['root'],
       onFatal: (error) => this.member(id).fatal.push(error),
     });
