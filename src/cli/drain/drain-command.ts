@@ -44,8 +44,8 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .summary('take instances out of rotation')
     .description(
       'Takes instances out of rotation: they stay registered and running, but get no calls. The drain also covers ' +
-        'instances that register later; if none matches now, it exits with 3. With --wait, returns when every watcher has acknowledged it, or names those ' +
-        'that have not and exits with 7; the drain stays. It also names recent callers that cannot acknowledge.',
+        'instances that register later; if none matches now, it exits with 3. With --wait, returns when every ' +
+        'watcher has acknowledged it, or names those that have not and exits with 7; the drain stays. It also names recent callers that cannot acknowledge.',
     )
     .optionsGroup('What (exactly one):')
     .option('--id <id>', 'this instance', single)

@@ -27,7 +27,7 @@ export interface LeaderTaskContext {
    * term of the decision, it must name that term.
    */
   readonly propose: (body: CommandBody, reason: string) => Promise<CommandResult>;
-  /** Ends every promise of a task. The task must repeat the failed work later, if it is still due. */
+  /** Handles the rejection of a task's promise. The task must repeat the failed work later, if it is still due. */
   readonly onError: (error: unknown) => void;
 }
 

@@ -18,7 +18,7 @@ export const policies = [
   'random',
   /** Picks two at random and uses the one with fewer calls in flight. */
   'least-loaded',
-  /** Like a random key for each call without one. */
+  /** Calls without a key get a random one. */
   'consistent-hash',
 ] as const;
 
